@@ -18,6 +18,7 @@ from packaging.version import Version
 from ...host import Check, State
 from ..firewalls._openings import Needs, UnknownRule, describe_blockages, find_possible_blockages
 from ..gateway._caddy import PORTS, read_setup
+from ..reach._ports import read_open_ports
 from ..ssh import check_port
 from ..system._loop_disks import GIB
 from ..system._podman_storage import MACHINE_SHARE, machine_settings
@@ -85,7 +86,7 @@ def examine(
         needs = Needs((ssh_port, server_port))
         if gateway := read_setup(folder / "gateway"):
             needs = Needs((*PORTS, *needs.tcp_ports), web_address=gateway.options.listen)
-        yield check_firewall(needs.omit_taken_ports())
+        yield check_firewall(needs._replace(open_ports=read_open_ports(folder)).omit_taken_ports())
         yield from [check_port(ssh_port)] if ssh_port else ()
     yield from _users(system)
     yield from _folder(folder)

@@ -1,6 +1,6 @@
 """A packet and a rule, in whichever language that is written, and how much of such traffic the rule matches."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from fnmatch import fnmatchcase
@@ -51,6 +51,7 @@ class Packet(NamedTuple):
     address: str = ""  # of the machine, if the node has the port at only this one
     destinations: Sequence[str] = ()  # the addresses of the machine at which visitors can arrive
     source_port: int = _CLIENT_PORT
+    last_port: int = 0  # if it stands for a range that begins at ``port``
 
     @classmethod
     def to_port(cls, version: int, uplink: str, protocol: str, port: int, address: str = "") -> "Packet":
@@ -58,6 +59,15 @@ class Packet(NamedTuple):
         if address:
             label += f" at {address}"
         return cls(label, version, uplink, protocol=protocol, port=port, address=address)
+
+    def extend_to(self, last_port: int) -> "Packet":
+        """Return the example of a range that begins at its port."""
+        if last_port == self.port:
+            return self
+        return self._replace(label=f"{self.label}-{last_port}", last_port=last_port)
+
+    def format_ports(self, separator: str = "-") -> str:
+        return f"{self.port}{separator}{self.last_port}" if self.last_port else str(self.port)
 
     def build_reply(self) -> "Packet":
         """Return what the machine answers to a packet for one of its ports."""
@@ -163,6 +173,15 @@ class Rule:
         shares = [condition.measure(packet) for condition in self.conditions if condition.field not in ignored]
         shares += [max((row.measure(packet, *ignored) for row in rows), default=Share.NONE) for rows in self.choices]
         return min([_SHARES_OF_SOURCES[self.sources], *self.shares, *shares])
+
+    def list_port_edges(self) -> Iterator[int]:
+        """Yield each port that it may treat differently from the one below."""
+        for condition in self.conditions:
+            for value in condition.values if condition.field in ("port", "source_port") else ():
+                if isinstance(value, range):
+                    yield from (value.start, value.stop)
+                elif value.isdecimal():
+                    yield from (int(value), int(value) + 1)
 
     def is_selective(self, packet: Packet, *ignored: Field) -> bool:
         """Return whether it tells senders apart, or may miss an ordinary packet."""

@@ -91,7 +91,7 @@ class Iptables(Table):
     def build_opening(self, packet: Packet, place: Place) -> Command:
         action = ["-I", place.chain, str(place.position)] if place.position else ["-A", place.chain]
         if packet.port:
-            condition = ["-p", packet.protocol, "--dport", str(packet.port)]
+            condition = ["-p", packet.protocol, "--dport", packet.format_ports(":")]
         else:
             condition = ["-i" if packet.key_field == "incoming" else "-o", f"{HOST_VETH_PREFIX}+"]
         if packet.address:

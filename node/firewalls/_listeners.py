@@ -1,4 +1,4 @@
-"""Finds the TCP ports at which other programs listen, as an opening would expose those."""
+"""Finds the ports at which other programs listen, as an opening would expose those."""
 
 import re
 from contextlib import suppress
@@ -7,14 +7,16 @@ from pathlib import Path
 from ...address import DEFAULT_PORT
 from ..gateway._caddy import PORTS, UID
 from ..network._firewall import SSH_MARK
+from ..network._forwarding import Port
 from ..system._process import run
 
 _SERVER_ARGUMENTS = {b"serve", b"/etc/workloadmanager/serve.toml"}  # as in its unit
+_LOOPBACK = ("127.", "[::1]", "[::ffff:127.")
 ALL_ADDRESSES = ("", "*", "0.0.0.0")  # noqa: S104 - nothing listens here
 
 
 def list_taken_ports(web_address: str) -> set[int]:
-    """Return them. If a gateway has a ``web_address``, web servers at other addresses do not count."""
+    """Return those of TCP. If a gateway has a ``web_address``, web servers at other addresses do not count."""
     own = _list_own_users()
     listeners = run("ss", "--no-header", "--listening", "--tcp", "--numeric", "--extended")
     own |= _list_own_users()  # a program can have started meanwhile
@@ -26,9 +28,21 @@ def list_taken_ports(web_address: str) -> set[int]:
         user = re.search(r" uid:([0-9]+)", line)  # ss prints none for root
         is_own = (port, int(user[1]) if user else 0) in own or f"fwmark:{SSH_MARK:#x}" in line
         is_elsewhere = port in PORTS and address != web_address and {address, web_address}.isdisjoint(ALL_ADDRESSES)
-        if not (is_own or is_elsewhere or address.startswith(("127.", "[::1]"))):
+        if not (is_own or is_elsewhere or address.startswith(_LOOPBACK)):
             taken.add(port)
     return taken
+
+
+def find_listeners(*, with_names: bool = False) -> dict[Port, str]:
+    """Return the program at each port that is bound beyond loopback. The names cost a look at all processes."""
+    options = ["--processes"] if with_names else []
+    found = {}
+    for line in run("ss", "--no-header", "--listening", "--tcp", "--udp", "--numeric", *options).splitlines():
+        protocol, _, _, _, address, *_ = line.split()
+        program = re.search(r'users:\(\("(.*?)"', line)
+        if not address.startswith(_LOOPBACK):
+            found[Port(protocol, int(address.rpartition(":")[2]))] = program[1] if program else ""
+    return found
 
 
 def _list_own_users() -> set[tuple[int, int]]:

@@ -10,7 +10,7 @@ from typing import Any
 from ..network._lan import HOST_VETH_PREFIX
 from ..system._process import run
 from ._conditions import TAG, Condition, Field, Packet, Rule, Share, read_addresses
-from ._rules import EARLY_HOOKS, BaseChain, Command, Place, Table
+from ._rules import EARLY_HOOKS, BaseChain, Blockage, Command, Place, Table
 
 VERDICTS_OF_TARGETS = {
     "ACCEPT": "accept",
@@ -93,7 +93,7 @@ class Nftables(Table):
         chain = " ".join((*self.key, place.chain))
         action = f"insert rule {chain} position {place.position}" if place.position else f"add rule {chain}"
         if packet.port:
-            condition = f"{packet.protocol} dport {packet.port}"
+            condition = f"{packet.protocol} dport {packet.format_ports()}"
         else:
             side = "iifname" if packet.key_field == "incoming" else "oifname"
             condition = f'{side} "{HOST_VETH_PREFIX}*"'
@@ -305,7 +305,7 @@ class Firewalld(Nftables):
     def build_opening(self, packet: Packet, place: Place) -> Command:  # noqa: ARG002 - it has zones
         if packet.port:
             destination = _DESTINATION.format(address=packet.address) if packet.address else ""
-            rule = _RICH_RULE.format(destination=destination, port=packet.port, protocol=packet.protocol)
+            rule = _RICH_RULE.format(destination=destination, port=packet.format_ports(), protocol=packet.protocol)
             return ["firewall-cmd", f"--zone={_find_zone(packet.incoming)}", f"--add-rich-rule={rule}"]
         if packet.key_field == "incoming":
             return ["firewall-cmd", "--zone=trusted", f"--add-interface={HOST_VETH_PREFIX}+"]
@@ -313,6 +313,11 @@ class Firewalld(Nftables):
 
     def build_removal(self, chain: str, rule: Rule) -> Command:  # noqa: ARG002
         return self._removals[rule]
+
+    def list_blockages(self, packet: Packet, *, is_limited: bool) -> Iterator[Blockage]:
+        if packet.version == 4 and packet.hook == "forward" and packet.key_field == "outgoing":
+            packet = packet._replace(state="established")  # firewalld treats what is translated alike
+        return super().list_blockages(packet, is_limited=is_limited)
 
     def is_misplaced(self, chain: str, opening: Rule, packets: Sequence[Packet]) -> bool:  # noqa: ARG002
         return False
@@ -328,10 +333,13 @@ class Firewalld(Nftables):
         zone = description.split(maxsplit=1)[0]
         destination = _DESTINATION.format(address="(?P<address>[0-9.]+)")
         pattern = _RICH_RULE.format(
-            destination=f"(?:{destination})?", port="(?P<port>[0-9]+)", protocol="(?P<protocol>tcp|udp)"
+            destination=f"(?:{destination})?",
+            port="(?P<port>[0-9]+)(?:-(?P<last>[0-9]+))?",
+            protocol="(?P<protocol>tcp|udp)",
         )
         for found in re.finditer(pattern, description):
             packet = Packet.to_port(4, "", found["protocol"], int(found["port"]), found["address"] or "")
+            packet = packet.extend_to(int(found["last"] or packet.port))
             for rule in reversed(self.chains.get(_LATE_CHAIN.format(zone=zone), [])):
                 is_alike = rule.measure(packet) == Share.ALL and rule.is_plain != bool(packet.address)
                 if is_alike and rule.verdict == "accept" and not rule.sources and not rule.label:

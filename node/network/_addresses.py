@@ -4,6 +4,7 @@ The node's other fixed addresses cannot collide: they exist only in its namespac
 """
 
 import json
+import socket
 from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import IPv4Network
@@ -12,6 +13,7 @@ from typing import NamedTuple
 from ..system._process import ip
 from ._lan import HOST_VETH_PREFIX, list_resolvers
 
+HOST_GATEWAY = "169.254.0.1"  # the DNS server of every container; with DNAT, the host need not have this address
 HOST_ADDRESSES = ("169.254.0.1", "169.254.119.109")  # routed guests of Incus and LXD have the first as their router
 EGRESS_POOLS = (IPv4Network("198.18.0.0/16"), IPv4Network("240.119.0.0/16"))  # reserved by RFC 2544 and RFC 1112
 
@@ -35,6 +37,11 @@ class EgressAddresses(NamedTuple):
             return any(network.overlaps(wanted) for network in used if network.prefixlen >= _MIN_PREFIX)
 
         return EgressAddresses(min(self.host, *HOST_ADDRESSES, key=is_used), min(self.pool, *EGRESS_POOLS, key=is_used))
+
+
+def choose_address(pool: IPv4Network, veth: str) -> str:
+    """Return the address that belongs to a veth of the host. It is unique without an allocator."""
+    return str(pool[socket.if_nametoindex(veth) % pool.num_addresses])
 
 
 def _list_routed() -> Iterator[str]:

@@ -3,7 +3,7 @@
 import json
 import re
 import socket
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, collapse_addresses, ip_address, ip_network
 from pathlib import Path
@@ -29,22 +29,27 @@ class Lan(NamedTuple):
     uplinks6: tuple[str, ...]
     public: tuple[str, ...]  # the public addresses of containers
     own: tuple[str, ...]  # the IPv4 addresses of the host, except on loopback and towards containers
+    interfaces: tuple[str, ...]  # that have those
+    egress: Mapping[str, str]  # the IPv4 address behind each of the node's veths
 
     @classmethod
     def read(cls) -> Self:
         networks = {ip_network(each) for each in _ALWAYS}
         public = set[str]()
-        own = set[str]()
+        own = dict[str, str]()
+        egress = dict[str, str]()
         uplinks = {4: set[str](), 6: set[str]()}
         for version in (4, 6) if has_ipv6() else (4,):
             for route in json.loads(ip(f"-{version} -json route show table all") or "[]"):
                 network = None if route["dst"] == "default" else ip_network(route["dst"], strict=False)
                 if route.get("dev", "").startswith(HOST_VETH_PREFIX):
                     public |= {route["dst"]} if version == 6 and network and network.num_addresses == 1 else set()
+                    if version == 4 and network and network.num_addresses == 1 and "type" not in route:
+                        egress[route["dev"]] = route["dst"]
                 elif network and network.prefixlen >= _MIN_PREFIX:
                     networks.add(network)
                     if route.get("type") == "local" and version == 4 and not network.is_loopback:
-                        own.add(route["dst"])
+                        own[route["dst"]] = route.get("dev", "lo")
                 else:
                     uplinks[version] |= _interfaces_of(route)
         return cls(
@@ -54,6 +59,8 @@ class Lan(NamedTuple):
             tuple(sorted(uplinks[6])),
             tuple(sorted(each for each in public if not each.startswith("fe80:"))),
             tuple(sorted(own)),
+            tuple(sorted(set(own.values()) - {"lo"})),
+            egress,
         )
 
     def has(self, address: IPv4Address | IPv6Address) -> bool:

@@ -3,7 +3,7 @@
 import re
 import subprocess
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_network
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -46,9 +46,11 @@ def wait_until_closed(port: int) -> None:
         time.sleep(0.05)
 
 
-def check_port(resource: Mapping[str, Any]) -> None:
+def check_port(resource: Mapping[str, Any], open_ports: Collection[int]) -> None:
     if (port := resource["wireguard_listen_port"]) < _FIRST_USER_PORT:
         raise RuntimeError(f"its WireGuard port {port} is a system port of the node; use one from 1024 on")
+    if port in open_ports:  # as a socket of the machine, the tunnel would get the visitors
+        raise RuntimeError(f"its WireGuard port {port} is open for an app on this node; use another one")
 
 
 def configure_tunnel(interface: str, netns_path: str, resource: Mapping[str, Any], private_key: str) -> None:
