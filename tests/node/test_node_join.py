@@ -62,6 +62,7 @@ def test_one_command_makes_an_approved_node_and_a_second_one_changes_its_options
     until(lambda: closed.manager.directory.last_polls([machine.node_id]), "its poll")
     unit = (machine.units / UNIT).read_text()
     assert token.token not in unit.lower()
+    assert f"--owner-id={closed.manager.farms_get(farm_id=1).threebot_id}" in unit
     assert settings_in(unit) == settings_in(EXAMPLE.read_text())
     assert f"RequiresMountsFor: {machine.folder} " in machine.path(f"/run/systemd/{UNIT}.loaded").read_text()
     assert (machine.units / "multi-user.target.wants" / UNIT).is_symlink()

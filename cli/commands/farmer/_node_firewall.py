@@ -40,7 +40,7 @@ def offer_to_open(session: Session, needs: Needs, *, choice: bool | None, yes: b
 
     if choice is None and has_openings():  # nothing is blocked now, but it would be after a reboot
         choice = True
-    question = "May the node add and keep them, and one for the UDP port of each WireGuard tunnel?"
+    question = "May the node add and keep them, and one for each WireGuard tunnel and each port that you open?"
     return ask_to_open(session, needs, question, choice=choice, yes=yes)
 
 

@@ -82,6 +82,7 @@ def join_farm(
         joined = manager.nodes_join(node_id=key.node_id, token=token, hostname=socket.gethostname())
     except InputError:  # an older server does not take the host name
         joined = manager.nodes_join(node_id=key.node_id, token=token)
+    typed = replace(typed, owner_id=typed.owner_id or _find_farmer(manager, joined.farm_id))
     run = node_command(server, joined.farm_id, typed.argv())
     result = {"node_id": key.node_id, "farm_id": joined.farm_id, "command": run, "polls": has_systemd()}
     said = f'This machine is node {key.node_id} of the farm "{joined.farm_name}"'
@@ -103,6 +104,13 @@ def join_farm(
         session.note(f"Warning: it gets no reservations until you {'resume' if found.approved else 'approve'} it.")
     session.note(f"The service {NAME} starts with the machine. Its log: sudo {LOG} --follow")
     session.note("Next: open Farm in the dashboard, where you see the node, and confirm payments.")
+
+
+def _find_farmer(remote: client.Client, farm_id: int) -> int:
+    """Return the user id of a farmer, or 0 if the server does not tell it."""
+    with suppress(WorkloadManagerError):
+        return remote.farms_get(farm_id=farm_id).threebot_id
+    return 0
 
 
 def _examine(session: Session, remote: client.Client, server: str, options: Options) -> None:
