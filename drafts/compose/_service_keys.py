@@ -151,6 +151,10 @@ class _Settings:
             user = user.removesuffix(":")
         self._set("user", user)
 
+    def group_add(self, part: Part) -> None:
+        groups = [self._text(entry) for entry in part.items()]
+        self._set("group_add", list(dict.fromkeys(filter(None, groups))))
+
     def working_dir(self, part: Part) -> None:
         self._set("working_dir", self._text(part))
 

@@ -23,6 +23,7 @@ from ._volumes import Volumes
 
 _SHORT = re.compile(r"(?:((?:[A-Za-z]:(?=[\\/].*:/))?[^:]*):)?([^:]*)(?::([\w, ]*))?", re.DOTALL)
 _WINDOWS = re.compile(r"[A-Za-z]:[\\/]|\.{1,2}\\")
+_MODE = re.compile("|ro|rw|z|Z|nocopy|cached|delegated|consistent|r?(?:shared|slave|private)")
 _DEPENDENCIES = ("node_modules", ".venv", "venv", "vendor", ".next", ".nuxt", "__pycache__")
 """Files for development mount volumes at these folders of the code. After an update, they would have old content."""
 
@@ -297,6 +298,7 @@ class Mounts:
         if CLOCK_PATH.fullmatch(written):
             self._reader.note(part, "is ignored: containers have UTC; set the variable TZ for another zone")
         elif self._shares.has(service, target):
+            self._check_modes(part)
             self._shares.add(service, part, target)
         elif SYSTEM_PATH.fullmatch(written):
             raise part.error(f"{brief(written)}: {keys.SHARED}")
@@ -318,6 +320,14 @@ class Mounts:
             if not name:
                 note += advise_on_code(service, written) or advise_sharing(self._reader, written, "the real folder")
             self._note_empty(part, note)
+
+    def _check_modes(self, part: Part) -> None:
+        """Refuse a share with a mode that Compose does not have. A misspelled ``ro`` would leave it writable."""
+        found = None if isinstance(part.content, dict) else _SHORT.fullmatch(self._text(part))
+        if found and found[3]:
+            for mode in found[3].split(","):
+                if not _MODE.fullmatch(mode):
+                    raise part.error(f'has the unknown mode "{brief(mode, 40)}"; write ro or rw')
 
     def _describe_volume(self, service: Service, written: str, target: str) -> str:
         name = service.volumes[target]
