@@ -257,6 +257,7 @@ class NodesOffer(_NodeCall):
     pool = (O) !tfgrid.directory.node.pool.1   # with one, it is free, and only for its farmer and whom she accepts
     owner_id = (I)       # the user whose apps can mount its shared folders
     shares = (LS)        # those folders; only that user is told them, and only if none has over 255 characters
+    unwritable = (dict)  # the cause for each path in them to which no app can write; empty for a writable one below
     ```
     """
 
@@ -280,6 +281,7 @@ class NodesOffer(_NodeCall):
         pool: replies.Pool | None = None,
         owner_id: int = 0,
         shares: list[str] | None = None,
+        unwritable: dict[str, Any] | None = None,
     ) -> Future[object]:
         node_id = acting_node(self._caller, node_id)
         images = images or []
@@ -297,6 +299,7 @@ class NodesOffer(_NodeCall):
         if any(value_problems("shares", shares, "shares")):  # a path that is too long must not cost a node its offer
             owner_id = 0
         offer |= {"owner_id": owner_id, "shares": tuple(shares or ()) if owner_id else ()}
+        offer["unwritable"] = _list_causes(unwritable or {}) if owner_id else ()
         offer["pool"] = msgspec.convert(pool, Pool, from_attributes=True) if pool and pool.disk else None
 
         def change(transaction: Transaction) -> NodeEntry:
@@ -322,6 +325,14 @@ class NodesOffer(_NodeCall):
     def _read_offer(self, node_id: str) -> Availability:
         with self._context.store.read() as reader:
             return AVAILABILITY.get(reader, node_id)
+
+
+def _list_causes(unwritable: dict[str, Any]) -> tuple[tuple[str, str], ...]:
+    """Return the paths with their causes; none if they are too many or too long to be stored."""
+    pairs = [[path, str(cause)] for path, cause in unwritable.items()]
+    if any(value_problems("unwritable", pairs, "unwritable")):
+        return ()
+    return tuple((path, cause) for path, cause in pairs)
 
 
 def _hash(description: dict[str, Any]) -> str:

@@ -1,19 +1,22 @@
 """The guards of the folders that an app mounts from its customer's own server (``docs/shared-folders.md``)."""
 
 import posixpath
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from shlex import quote
 
 from ...errors import Conflict, InputError, NotFound, PermissionDenied, printable
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
+from ...models.replies import FoundNode
 from ...rules.hosting._data_layout import is_within
 from ...rules.hosting._signed_text import Sharing
-from ...rules.validation._folders import describe_danger
+from ...rules.validation._folders import MIRRORS_FEATURE, describe_danger, describe_unwritable
 from ..inputs._share_syntax import SHARE, is_shared
 from ._base import RevisionBase, Version
 from ._entries import ContainerEntry
+
+_OLD_NODE = "Warning: if a writable share is on mergerfs, NTFS, NFS or SMB, first upgrade its node to version 0.21."
 
 
 def write_share_flags(sharing: Sharing) -> str:
@@ -57,34 +60,53 @@ def index_services(version: Version) -> dict[str, ContainerEntry]:
 
 
 def check_folders(manager: Manager, tid: int, new: Version, old: Version | None = None) -> list[str]:
-    """Refuse a new mount of a folder that its node does not share. Return a warning for each other such mount.
+    """Refuse a new mount that its node does not share, or cannot write to. Return a warning for each other such mount.
 
     Those are the mounts that a service has already, and those of a service that a revision leaves stopped.
     """
     warnings = []
     for service in new.services.values():
         before = old.services.get(service.id) if old else None
-        known = before.options.get("folders", {}).values() if before else ()
+        known = _list_mounts(before) if before else []
+        known += [(folder, False) for folder, _ in known]
         is_stopped = old is not None and service.id in new.stopped
-        folders = [
-            folder for folder in service.options.get("folders", {}).values() if not (is_stopped and folder in known)
-        ]
-        shares = _read_shares(manager, tid, service.fields["node_id"]) if folders else None
-        for folder in folders:
-            if problem := _explain_unshared(posixpath.normpath(folder), shares):
-                if not (is_stopped or folder in known):
+        mounts = [mount for mount in _list_mounts(service) if not (is_stopped and mount in known)]
+        node = _find_node(manager, service.fields["node_id"]) if mounts else None
+        shares = node.shares if node and node.owner_id == tid else None
+        for folder, is_writable in mounts:
+            is_known = (folder, is_writable) in known
+            problem = _explain_unshared(folder, shares)
+            if node and is_writable:
+                problem = problem or _explain_unwritable(folder, node.unwritable)
+                if not is_known and MIRRORS_FEATURE not in node.features:
+                    warnings.append(_OLD_NODE)
+            if problem:
+                if not (is_stopped or is_known):
                     raise InputError(problem, path=SHARE)
                 warnings.append(f"Warning: {service.name or service.id} cannot start, as {problem}.")
-    return warnings
+    return list(dict.fromkeys(warnings))
 
 
-def _read_shares(manager: Manager, tid: int, node_id: str) -> Sequence[str] | None:
-    """Return what a node shares with a user; None if the node or the server does not tell."""
+def _list_mounts(service: ContainerEntry) -> list[tuple[str, bool]]:
+    """Return the shared folders of a service, each with whether it is writable."""
+    read_only = set(map(posixpath.normpath, service.options.get("read_only", ())))
+    folders = service.options.get("folders", {}).items()
+    return [(posixpath.normpath(folder), posixpath.normpath(target) not in read_only) for target, folder in folders]
+
+
+def _find_node(manager: Manager, node_id: str) -> FoundNode | None:
     with suppress(NotFound, PermissionDenied):  # an earlier server, or a customer who is not logged in
-        node = look_up_node(manager, node_id)
-        if node and node.owner_id == tid:
-            return node.shares
+        return look_up_node(manager, node_id)
     return None
+
+
+def _explain_unwritable(folder: str, causes: Mapping[str, str]) -> str:
+    """Return why a node cannot write to the file system of a folder, or to one below it; empty if it can."""
+    own = max((path for path in causes if is_within(folder, path)), default="")
+    for path, cause in causes.items():
+        if cause and (path == own or is_within(path, folder)):
+            return printable(describe_unwritable(path, cause))
+    return ""
 
 
 def _explain_unshared(folder: str, shares: Sequence[str] | None) -> str:

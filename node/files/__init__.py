@@ -2,7 +2,8 @@
 
 Begin with `_copies`. `_handover` takes them along when their folder becomes a volume. `_shares` mounts the
 real files and folders of the machine for its owner, and `_single_files` the one file of a volume. Both reach podman
-through `_stages`. `_database_logs` keeps the log of SQLite with such a file.
+through `_stages`. `_database_logs` keeps the log of SQLite with such a file. `_mirrors` maps the owners of
+shared files where the kernel cannot.
 """
 
 __all__: list[str] = []

@@ -4,13 +4,13 @@ Such a mount is on the host only while podman sets the container up, and never b
 """
 
 import os
-import stat
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
+from tempfile import mkdtemp
 
 from ..system._loop_disks import make_traversable
-from ..system._mounts import attach_mounts, detach_mounts
+from ..system._mounts import attach_at_new_path, attach_below, clone_mounts, detach_mounts, restrict_mounts
 from ..system._process import short_hash
 from ..system._workload import LocalWorkload
 
@@ -35,18 +35,23 @@ class Stages:
         folder.mkdir(mode=0o700)  # other users of the machine must not get around the parents of a share
         try:
             os.chown(folder, workload.uid_base, workload.uid_base)
-            yield {target: _stage(tree, folder / short_hash(target)) for target, tree in trees.items()}
+            yield {target: attach_at_new_path(tree, folder / short_hash(target)) for target, tree in trees.items()}
         finally:
             _remove_stages(folder)
 
 
-def _stage(tree: int, mountpoint: Path) -> Path:
-    if stat.S_ISDIR(os.fstat(tree).st_mode):
-        mountpoint.mkdir()
-    else:
-        mountpoint.touch()
-    attach_mounts(tree, mountpoint)
-    return mountpoint
+def join_trees(node_folder: Path, top: int, below: Mapping[Path, int]) -> int:
+    """Return one tree of some cloned mounts, given their paths in ``top``. Only attached mounts can take others."""
+    folder = Path(mkdtemp(dir=make_traversable(_STAGES / short_hash(node_folder))))
+    try:
+        attach_at_new_path(top, folder / "top")
+        for path, tree in below.items():
+            attach_below(tree, top, path)
+        joined = clone_mounts(top)
+        restrict_mounts(joined, None, is_read_only=False)
+        return joined
+    finally:
+        _remove_stages(folder)
 
 
 def _remove_stages(folder: Path) -> None:

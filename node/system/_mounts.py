@@ -2,6 +2,7 @@
 
 import ctypes
 import os
+import stat
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -25,10 +26,12 @@ _AT_EMPTY_PATH = 0x1000
 _AT_RECURSIVE = 0x8000
 _OPEN_TREE_CLONE = 0x01
 _MOVE_MOUNT_F_EMPTY_PATH = 0x04
+_MOVE_MOUNT_T_EMPTY_PATH = 0x40
 _MOUNT_ATTR_RDONLY = 0x01
 _MOUNT_ATTR_NOSUID = 0x02
 _MOUNT_ATTR_NODEV = 0x04
 _MOUNT_ATTR_IDMAP = 0x100000
+_MOUNT_ATTR_NOSYMFOLLOW = 0x200000
 _MS_PRIVATE = 0x40000
 _MNT_DETACH = 0x02
 
@@ -57,9 +60,10 @@ def open_path(start: int, path: str, flags: int, resolve: int) -> int:
         raise
 
 
-def clone_mounts(opened: int) -> int:
-    """Return the descriptor of a new mount of an open path, with all mounts below it. It has no mount point yet."""
-    return _call(_OPEN_TREE, opened, b"", _OPEN_TREE_CLONE | _AT_EMPTY_PATH | _AT_RECURSIVE | os.O_CLOEXEC)
+def clone_mounts(opened: int, *, is_recursive: bool = True) -> int:
+    """Return the descriptor of a new mount of an open path, by default with all below it. It has no mount point yet."""
+    depth = _AT_RECURSIVE if is_recursive else 0
+    return _call(_OPEN_TREE, opened, b"", _OPEN_TREE_CLONE | _AT_EMPTY_PATH | depth | os.O_CLOEXEC)
 
 
 def restrict_mounts(tree: int, users: int | None, *, is_read_only: bool) -> None:
@@ -72,6 +76,15 @@ def restrict_mounts(tree: int, users: int | None, *, is_read_only: bool) -> None
         flags |= _MOUNT_ATTR_RDONLY
     if users is not None:
         flags |= _MOUNT_ATTR_IDMAP
+    _set_attributes(tree, flags, users)
+
+
+def forbid_symlinks(tree: int) -> None:
+    """Let no path follow a symlink in cloned mounts. Links can still be made and read."""
+    _set_attributes(tree, _MOUNT_ATTR_NOSYMFOLLOW, None)
+
+
+def _set_attributes(tree: int, flags: int, users: int | None) -> None:
     attributes = (ctypes.c_uint64 * 4)(flags, 0, _MS_PRIVATE, users or 0)
     size = ctypes.c_size_t(ctypes.sizeof(attributes))
     _call(_MOUNT_SETATTR, tree, b"", _AT_EMPTY_PATH | _AT_RECURSIVE, attributes, size)
@@ -80,6 +93,31 @@ def restrict_mounts(tree: int, users: int | None, *, is_read_only: bool) -> None
 def attach_mounts(tree: int, mountpoint: Path) -> None:
     """Give cloned mounts a mount point."""
     _call(_MOVE_MOUNT, tree, b"", AT_FDCWD, bytes(mountpoint), _MOVE_MOUNT_F_EMPTY_PATH)
+
+
+def attach_at_new_path(tree: int, mountpoint: Path) -> Path:
+    """Make the folder or the file that cloned mounts need as their mount point, attach them, and return it."""
+    if stat.S_ISDIR(os.fstat(tree).st_mode):
+        mountpoint.mkdir()
+    else:
+        mountpoint.touch()
+    attach_mounts(tree, mountpoint)
+    return mountpoint
+
+
+def attach_below(tree: int, folder: int, path: Path) -> None:
+    """Attach cloned mounts at a path in an open folder, which follows no symlink."""
+    mountpoint = open_path(folder, str(path), os.O_PATH, RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS)
+    try:
+        _call(_MOVE_MOUNT, tree, b"", mountpoint, b"", _MOVE_MOUNT_F_EMPTY_PATH | _MOVE_MOUNT_T_EMPTY_PATH)
+    finally:
+        os.close(mountpoint)
+
+
+def make_working_folder_root() -> None:
+    """Make the working folder the root of all processes in this mount namespace, and drop all mounts outside of it."""
+    if LIBC.pivot_root(b".", b".") or LIBC.umount2(b".", _MNT_DETACH):
+        raise OSError(ctypes.get_errno(), "cannot change the root of a mount namespace")
 
 
 def detach_mounts(mountpoint: Path) -> None:

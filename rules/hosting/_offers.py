@@ -45,6 +45,7 @@ class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
     pool: Pool | None = None
     owner_id: int = 0  # the user who gets its shared folders, and who alone may learn of them; 0 if it does not say
     shares: tuple[str, ...] = ()  # those folders
+    unwritable: tuple[tuple[str, str], ...] = ()  # paths in them, each with the cause for which no app can write there
 
     @property
     def offer(self) -> str:

@@ -8,6 +8,24 @@ _OF_THE_SYSTEM = (
     *("/var/backups", "/var/cache", "/var/lib", "/var/log", "/var/spool", "/opt/pipx"),
 )
 
+MIRRORS_FEATURE = "mirrors"
+"""The feature of a node that can write to file systems which cannot map users, and that reports where it cannot."""
+
+NO_BINDFS = "no_bindfs"
+NO_FUSE = "no_fuse"
+ROOT_REFUSED = "root_refused"
+_CAUSES = {
+    NO_BINDFS: "needs bindfs to map users; on the server, run sudo apt-get install bindfs",
+    NO_FUSE: "needs FUSE to map users; on the server, run sudo modprobe fuse",
+    ROOT_REFUSED: "turns root away; give it no_root_squash for NFS or allow_other for FUSE",
+}
+
+
+def describe_unwritable(folder: str, cause: str) -> str:
+    """Return why no app can write to a shared folder, and the ways on. A later node can have other causes."""
+    problem = _CAUSES.get(cause, "does not allow it; use another folder")
+    return f"no app can write to {folder}, whose file system {problem}, or mount it with :ro"
+
 
 def describe_danger(folder: str, also_closed: Iterable[str] = ()) -> str:
     """Return why no node shares an absolute path, as the end of a sentence; empty if a node can."""

@@ -24,7 +24,7 @@ from ._node_firewall import offer_to_open
 from ._node_gateway import check_name_price, gateway_warnings
 from ._node_options import NodeOptions
 from ._node_run import CONNECTION, as_root, key_in, own_program, refuse_machine, warn_of_nat
-from ._node_shares import require_owner, require_shares
+from ._node_shares import require_owner, require_shares, warn_of_unwritable
 from ._node_unit import LOG, NAME, install_unit, last_lines, refuse_another_node
 
 if TYPE_CHECKING:
@@ -124,6 +124,7 @@ def _examine(session: Session, remote: client.Client, server: str, options: Opti
     found += examine_gateway(options.folder, options.gateway) if options.gateway else ()
     _refuse(check for check in found if check.state is host.State.wrong)
     _refuse(check_containers_once(options.folder))  # as the node would at its start
+    warn_of_unwritable(session, options.shares)
     for check in found:
         if check.state is host.State.warning and check.name != "firewall":
             session.note(f"Warning: {check.sentence}; {check.next}")

@@ -5,69 +5,17 @@ import shlex
 import threading
 
 import pytest
-from support.machines.forks import COMMAND
 from support.machines.node_grids import application
 from support.machines.old_host import OldHost
-from support.machines.real_node import pool_of, shell
+from support.machines.real_node import shell
 from support.machines.releases import command_of_release
 from support.machines.repositories import LOGIN, RestServer
+from support.machines.sharing import Server
 from support.waiting import TIMEOUT, until
 
 from workloadmanager.errors import InputError
 from workloadmanager.node import check_share, describe_owners
 from workloadmanager.node.system._mounts import RESOLVE_BENEATH, open_path
-
-SERVICE = '  {name}: {{image: "busybox:1", command: sleep 9999, init: true, user: "{user}", volumes: {mounts}}}\n'
-
-
-class Server:
-    """Alice's node, which shares ``media``. That has films and shows of user 1000, and a database in one file."""
-
-    def __init__(self, grid, program=None):
-        self.grid = grid
-        self.type = grid.type_as_alice
-        self.media = grid.folder / "media"
-        for name, text in {"films/a": "film", "tv/b": "show", "notes.db": "alice"}.items():
-            (self.media / name).parent.mkdir(parents=True, exist_ok=True)
-            (self.media / name).write_text(f"{text}\n")
-        for path in (self.media, *self.media.rglob("*")):
-            os.chown(path, 1000, 1000)
-        manager = grid.world.manager
-        self.owner = ("--owner-id", grid.world.alice.tid)
-        manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
-        self.node = grid.add_node("--trial-time", "1", sizes=pool_of("1GiB"))
-        if program:  # an earlier release, which has no shares
-            self.node.program = program
-            self.node.start_agent()
-        else:
-            self.node.start_agent(*self.owner, "--share", self.media)
-        grid.wait_for_offers()
-        grid.give_laptop_to_alice()
-
-    def restart(self, *options):
-        self.node.program = COMMAND
-        self.node.restart_agent(*self.owner, "--share", self.media, *options)
-
-    def write(self, user=0, **mounts):
-        """Write a file with some services. ``@`` in their mounts stands for the share."""
-        text = "".join(SERVICE.format(name=name, user=user, mounts=listed) for name, listed in mounts.items())
-        compose = f"name: choir\nservices:\n{text}volumes: {{files: }}\n".replace("@", str(self.media))
-        (self.grid.laptop.home / "compose.yaml").write_text(compose)
-
-    def up(self, options="", status=0):
-        return self.type(f"up --yes --share {self.media} {options}", status)
-
-    def inside(self, service, script, status=0):
-        return self.type(f"exec choir/{service} -- sh -ec {shlex.quote(script)}", status).strip()
-
-    def await_text(self, service, path, text):
-        until(lambda: self.grid.try_as_alice(f"exec choir/{service} -- cat {path}") == (0, f"{text}\n"), path)
-
-    def await_status(self, words):
-        until(lambda: words in " ".join(self.grid.try_as_alice("ps")[1].split()), words)
-
-    def list_tree(self):
-        return self.node.run("sh", "-c", f"find {self.media} -printf '%p %U:%G %m %s %T@\\n' | sort")
 
 
 @pytest.fixture
@@ -207,18 +155,6 @@ def test_after_a_boot_an_app_waits_for_the_disk_of_its_share(server):
     node.run(*mount)
     server.await_text("web", "/data/index", "library")
     server.await_text("all", "/media/disk/index", "library")
-
-
-@pytest.mark.node
-@pytest.mark.long
-def test_a_file_system_that_cannot_map_users_works_only_for_reading(server):
-    server.node.run("mount", "-t", "ramfs", "-o", "mode=755", "none", server.media / "tv")
-    server.node.run("sh", "-c", f"echo remote > {server.media}/tv/b")
-    server.write(web=["@/tv:/data:ro"])
-    server.up()
-    server.write(web=["@/tv:/data"])
-    assert "mount it with :ro" in server.up(status=1)
-    assert server.inside("web", "cat /data/b") == "remote"
 
 
 @pytest.mark.node

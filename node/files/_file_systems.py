@@ -1,0 +1,108 @@
+"""Finds the file systems of a shared folder, and what they let the node do."""
+
+import ctypes
+import errno
+import os
+import re
+import stat
+import subprocess
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from shutil import which
+from typing import NamedTuple
+
+from ...rules.validation._folders import NO_BINDFS, NO_FUSE, ROOT_REFUSED
+from ..containers._volume_populate import path_to
+from ..system._mounts import AT_FDCWD, RESOLVE_BENEATH, RESOLVE_NO_MAGICLINKS, RESOLVE_NO_SYMLINKS, open_path
+from ..system._process import LIBC
+
+
+class Mount(NamedTuple):
+    """A line of a ``mountinfo``."""
+
+    path: Path
+    kind: str
+    source: str
+
+
+def list_mounts(process: Path = Path("/proc/self")) -> dict[int, Mount]:
+    """Return the mounts of a process by their ids."""
+    mounts = {}
+    for line in (process / "mountinfo").read_bytes().split(b"\n")[:-1]:
+        fields = os.fsdecode(line).split(" ")
+        path = re.sub(r"\\([0-7]{3})", lambda escape: chr(int(escape[1], 8)), fields[4])
+        kind, source, *_ = fields[fields.index("-") + 1 :]
+        mounts[int(fields[0])] = Mount(Path(path), kind, source)
+    return mounts
+
+
+def list_mountpoints_below(folder: Path) -> list[Path]:
+    """Return the mount points in a folder, the outer ones first."""
+    return sorted({mount.path for mount in list_mounts().values() if folder in mount.path.parents})
+
+
+def find_mount(opened: int) -> Mount:
+    """Return the mount that an open path is on."""
+    number = re.findall(r"mnt_id:\s*([0-9]+)", Path(f"/proc/self/fdinfo/{opened}").read_text("ascii"))[0]
+    if mount := list_mounts().get(int(number)):
+        return mount
+    raise OSError(errno.ENODEV, "its disk has just been unmounted")
+
+
+def find_path(opened: int) -> Path:
+    """Return where an open path is, without any link."""
+    return path_to(opened).readlink()
+
+
+def find_lack() -> str:
+    """Return what this machine lacks for a mirror, as the cause of an unwritable share; empty if nothing."""
+    if not which("bindfs"):
+        return NO_BINDFS
+    return "" if Path("/dev/fuse").exists() else NO_FUSE
+
+
+def find_write_obstacle(opened: int) -> str:
+    """Return the cause for which no mirror could write to an open path; empty if one could."""
+    return ROOT_REFUSED if _refuses_root(opened) else find_lack()
+
+
+def _refuses_root(opened: int) -> bool:
+    """Return whether root cannot write, or cannot give new files to their owners. No file is made to try that."""
+    path = path_to(opened)
+    if LIBC.access(bytes(path), os.R_OK | os.W_OK):
+        return ctypes.get_errno() == errno.EACCES
+    if path.is_dir() and find_mount(opened).kind != "fuse.mergerfs":  # whose branches can have different owners
+        try:
+            os.chown(path, path.stat().st_uid, -1)
+        except OSError as error:
+            return isinstance(error, PermissionError)
+    return False
+
+
+def ignores_modes(opened: int, stranger: int) -> bool:
+    """Return whether a user can read a path against its mode, as with ``noperm`` of SMB. A mirror would forbid that."""
+    if os.fstat(opened).st_mode & stat.S_IROTH:
+        return False
+    as_stranger = ("setpriv", f"--reuid={stranger}", f"--regid={stranger}", "--clear-groups")
+    return not subprocess.call([*as_stranger, "test", "-r", "/proc/self/fd/0"], stdin=opened)  # noqa: S603
+
+
+@contextmanager
+def open_inside(share: Path, source: Path) -> Iterator[int]:
+    """Open a path from its share, so that no symlink of an app leads out."""
+    with ExitStack() as stack:
+        opened = _open_file_or_folder(AT_FDCWD, str(share), RESOLVE_NO_SYMLINKS)
+        stack.callback(os.close, opened)
+        if source != share:
+            inner = str(source.relative_to(share))
+            opened = _open_file_or_folder(opened, inner, RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS)
+            stack.callback(os.close, opened)
+        yield opened
+
+
+def _open_file_or_folder(start: int, path: str, resolve: int) -> int:
+    try:
+        return open_path(start, path, os.O_PATH | os.O_DIRECTORY, resolve)  # only this mounts a disk on demand
+    except NotADirectoryError:
+        return open_path(start, path, os.O_PATH, resolve)
