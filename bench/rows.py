@@ -69,6 +69,12 @@ def compared(what: str, found: Pairs, bar: str, *, unit: Unit = duration, table:
     return Row(table, what, cells, ratio <= limit if bar.startswith("≤") else ratio >= limit)
 
 
+def compared_without_bar(what: str, found: Pairs) -> Row:
+    """Compare the seconds of two sides, for whose ratio no limit is set."""
+    *cells, _ = compared(what, found, "≥ 0").cells
+    return Row("peer", what, (*cells, "none"), holds=True, has_bar=False)
+
+
 def beside_podman(what: str, found: Pairs, max_difference: float) -> Row:
     """Compare seconds with those of plain podman commands. The bar is for the difference, not for the ratio."""
     ratio = statistics.median(ours / theirs for ours, theirs in found)

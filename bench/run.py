@@ -32,6 +32,7 @@ from hosting.gateway import measure_gateway
 from hosting.moving_in import measure_moving_in
 from hosting.pool import measure_pool
 from hosting.real_nodes import measure_node
+from hosting.shares import measure_shares
 from hosting.up import measure_single_host, measure_up
 from hosting.uploads import measure_uploads
 from nomad import measure_nomad
@@ -67,6 +68,7 @@ BENCHMARKS = {
     "gateway": (measure_gateway, 7),
     "host": (measure_single_host, 7),
     "backups": (measure_backups, 3),
+    "shares": (measure_shares, 7),
     "pool": (measure_pool, 7),
     "moving-in": (measure_moving_in, 3),
 }

@@ -1,7 +1,6 @@
 """What a plan of `up` takes over from the running reservation: sealed values, and options that no file can set."""
 
 from ..errors import InputError, Problem
-from ..models.manager import Manager
 from ..rules import BuildRecord, image_form
 from ..rules.hosting._signed_text import Sharing, append_field
 from ._plan import Plan
@@ -11,8 +10,8 @@ from .finishing._kept import append_copies, make_copies
 from .finishing._sealing import list_plaintexts
 from .finishing._secret_digests import Entry, Keeper, variables_set
 from .inputs._types import Fields
-from .revisions._base import Customer, RevisionBase, Version
-from .revisions._sharing import check_folders, make_refusal
+from .revisions._base import Customer, RevisionBase
+from .revisions._sharing import make_refusal
 from .revisions._stopping import stays_stopped
 
 
@@ -86,9 +85,8 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
             options["attempt"] = options.get("attempt", 0) + 1
 
 
-def finish_text(manager: Manager, customer: Customer, made: Plan, text: str) -> str:
-    """Return the text of a new reservation with the fields that its server does not write. Check its folders first."""
-    check_folders(manager, customer.tid, Version.read(manager, text))
+def finish_text(customer: Customer, made: Plan, text: str) -> str:
+    """Return the text of a new reservation with the fields that its server does not write."""
     for field, value in (made.spec.sharing or Sharing()).as_fields().items():
         text = append_field(text, field, value)
     return append_copies(text, make_copies(customer.key.public_key, made.plaintexts))

@@ -109,7 +109,7 @@ def render_calls(registry: Registry) -> Iterator[str]:
     yield '"""The arguments and the reply of each call. `make stubs` writes this file from the actors."""'
     yield (
         "from collections.abc import Mapping, Sequence\nfrom datetime import date\n"
-        "from typing import Literal, Protocol, overload"
+        "from typing import Any, Literal, Protocol, overload"
     )
     yield "from . import documents, replies"
     yield inspect.getsource(CallMethods)

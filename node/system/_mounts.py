@@ -90,18 +90,13 @@ def _set_attributes(tree: int, flags: int, users: int | None) -> None:
     _call(_MOUNT_SETATTR, tree, b"", _AT_EMPTY_PATH | _AT_RECURSIVE, attributes, size)
 
 
-def attach_mounts(tree: int, mountpoint: Path) -> None:
-    """Give cloned mounts a mount point."""
-    _call(_MOVE_MOUNT, tree, b"", AT_FDCWD, bytes(mountpoint), _MOVE_MOUNT_F_EMPTY_PATH)
-
-
 def attach_at_new_path(tree: int, mountpoint: Path) -> Path:
     """Make the folder or the file that cloned mounts need as their mount point, attach them, and return it."""
     if stat.S_ISDIR(os.fstat(tree).st_mode):
         mountpoint.mkdir()
     else:
         mountpoint.touch()
-    attach_mounts(tree, mountpoint)
+    _call(_MOVE_MOUNT, tree, b"", AT_FDCWD, bytes(mountpoint), _MOVE_MOUNT_F_EMPTY_PATH)
     return mountpoint
 
 

@@ -70,7 +70,7 @@ def test_a_limit_of_1_gib_differs_from_none_although_both_reserve_the_same(new_w
 
 def test_only_the_owner_of_a_node_is_told_what_it_shares(world):
     offer = {"node_id": world.north.node_id, "kinds": ["volume"], "owner_id": world.alice.tid}
-    world.call("nodes_offer", **offer, shares=["/srv/media"])
+    world.call("nodes_offer", **offer, shares=["/srv/media"], unwritable={"/srv/media": "no_bindfs"})
     assert find_as(world, world.alice).shares == ["/srv/media"]
     for caller in (Caller(Role.user, tid=world.frank.tid), Caller(Role.operator), Caller(Role.guest)):
         assert "/srv/media" not in repr(world.call("nodes_find", caller=caller, node_id=world.north.node_id))

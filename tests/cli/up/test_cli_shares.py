@@ -73,10 +73,10 @@ def test_after_a_failed_change_of_a_path_the_earlier_file_still_finds_its_app(sh
     assert shop.text()["options"][0]["folders"] == {"/tv": "/srv/media/tv"}
 
 
-def offer_shares(shop, *shares):
-    features = [*FEATURES, "folders"]
+def offer_shares(shop, *shares, **more):
+    features = [*FEATURES, "folders", "mirrors"]
     offer = {"kinds": ["container", "volume", "network"], "images": ["docker"], "features": features}
-    shop.manager.nodes_offer(node_id=NODE.node_id, owner_id=TIDS["alice"], shares=list(shares), **offer)
+    shop.manager.nodes_offer(node_id=NODE.node_id, owner_id=TIDS["alice"], shares=list(shares), **offer, **more)
 
 
 def test_a_dry_run_finds_a_folder_that_the_node_does_not_share(shop):
@@ -223,3 +223,40 @@ def test_a_single_file_that_comes_over_a_file_of_a_volume_or_goes_is_named_as_ou
 def test_a_node_without_single_files_refuses_a_new_app_with_one(shop):
     shop.write("services: {web: {image: 'nginx:1.27', volumes: ['./app.db:/app.db']}}")
     assert "needs version 0.20" in shop.up("", 1).err
+
+
+@pytest.mark.parametrize(
+    ("unwritable", "way"),
+    [
+        ({"/srv/media": "no_bindfs"}, "apt-get install bindfs"),
+        ({"/srv/media/tv/nas": "root_refused"}, "no_root_squash"),
+        ({"/srv/media/films": "root_refused"}, ""),
+        ({"/srv": "no_fuse", "/srv/media": ""}, ""),
+    ],
+)
+def test_a_dry_run_refuses_only_the_mounts_that_write_where_the_node_cannot(shop, unwritable, way):
+    offer_shares(shop, "/srv", unwritable=unwritable)
+    printed = shop.up(f"--share /srv/media --dry-run --role user:{TIDS['alice']} --login alice", 1 if way else 0)
+    assert way in printed.err
+
+
+def test_a_dry_run_warns_of_a_node_that_cannot_write_to_all_file_systems(shop):
+    for is_old in (True, False):
+        printed = shop.up("--share /srv/media --dry-run")
+        assert ("first upgrade its node" in printed.out + printed.err) == is_old
+        offer_shares(shop, "/srv/media")
+
+
+@pytest.mark.parametrize("mode", ["RO", "readonly", "z, ro"])
+def test_a_share_with_a_misspelled_mode_is_refused(shop, mode):
+    shop.write(MEDIA.replace(":ro", f":{mode}"))
+    assert "write ro or rw" in shop.up("--share /srv/media --dry-run", 1).err
+    shop.up("--share /srv/media/tv.db --dry-run")
+
+
+def test_further_groups_need_a_node_that_knows_them(shop):
+    shop.write('services: {web: {image: "nginx:1.27", group_add: [1500, video]}}')
+    assert "group_add" in shop.up("--dry-run", 1).err
+    shop.offer(*FEATURES, "group_add")
+    shop.up()
+    assert "Nothing differs" in shop.up().out

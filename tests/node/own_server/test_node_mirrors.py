@@ -1,20 +1,49 @@
 """Apps write to shares on file systems whose owners the kernel cannot map."""
 
 import os
+import shutil
+import sqlite3
+import subprocess
+import sys
+from contextlib import closing
 
 import pytest
-from support.machines.sharing import Server
-from support.waiting import until
+from support.machines.releases import command_of_release
+from support.machines.sharing import Server, require_programs
+from support.waiting import TIMEOUT, until
 
 pytestmark = pytest.mark.node
 
 BINDFS = "^bindfs .*--uid-offset"
 KEEPER = "_mirror_keeper"
 MEMBER = 'user: "1001:1001", group_add: [1500], healthcheck: {test: "ls /data/tv"}, volumes'
+AS_ITS_USER = """
+import ctypes, os, sqlite3, sys
+process = os.stat(f"/proc/{sys.argv[1]}")
+os.chroot(f"/proc/{sys.argv[1]}/root")
+os.chdir("/data/tv")
+os.setgid(process.st_gid)
+os.setuid(process.st_uid)
+"""
+COUNT = """
+for name in ("wal", "delete"):
+    database = sqlite3.connect(name, timeout=60, isolation_level=None)
+    for _ in range(100):
+        database.execute("update counter set value = value + 1")
+    database.close()
+"""
+WATCH = """
+libc = ctypes.CDLL(None)
+events = libc.inotify_init()
+libc.inotify_add_watch(events, b".", 0x100)
+print(flush=True)
+print(os.read(events, 4096))
+"""
 
 
 @pytest.fixture
 def server(grid):
+    require_programs("mergerfs", "bindfs")
     return Server(grid(0))
 
 
@@ -49,3 +78,152 @@ def test_a_member_of_a_group_links_the_files_of_another_service_on_mergerfs_and_
         server.node.podman("rm", "--force", "--time", "0", container)
     await_no_mirror(server)
     assert (branch / "notes.db").read_text() == "alice\nbob\n"
+
+
+def start_in_each_container(server, script):
+    """Run Python with the mounts and the user of each container, as their image has none."""
+    pids = server.node.podman("ps", "--format", "{{.Pid}}").split()
+    return [server.node.start(sys.executable, "-c", AS_ITS_USER + script, pid, stdout=subprocess.PIPE) for pid in pids]
+
+
+def restart_service(server, name):
+    """A new agent refuses that until it has watched the service for a moment."""
+    until(lambda: server.grid.try_as_alice(f"restart {name}")[0] == 0, "the restart")
+
+
+def await_cause(server, cause):
+    find = server.grid.world.manager.nodes_find
+    until(lambda: cause in find(node_id=server.node.node_id).nodes[0].unwritable.values(), cause)
+
+
+@pytest.mark.long
+def test_services_have_the_same_locks_and_events_also_across_agents_and_see_what_the_machine_changes(server):
+    branch = server.mount_mergerfs("cache.files=off")
+    for mode in ("wal", "delete"):
+        with closing(sqlite3.connect(branch / "tv" / mode)) as database:
+            database.executescript(f"pragma journal_mode={mode}; create table counter as select 0 as value")
+        os.chown(branch / "tv" / mode, 1000, 1000)
+    server.write(1000, web=["@:/data"], tv=["@/tv:/data/tv"])
+    server.up()
+    server.restart()
+    server.await_text("tv", "/data/tv/b", "show")
+    restart_service(server, "tv")
+    writers = start_in_each_container(server, COUNT) + start_in_each_container(server, COUNT)
+    assert [writer.wait(TIMEOUT) for writer in writers] == [0] * 4
+    for mode in ("wal", "delete"):
+        with closing(sqlite3.connect(branch / "tv" / mode)) as database:
+            assert database.execute("select value from counter").fetchall() == [(400,)]
+
+    watchers = start_in_each_container(server, WATCH)
+    assert all(watcher.stdout.readline() for watcher in watchers)
+    server.inside("tv", "touch /data/tv/pilot")
+    assert all(b"pilot" in watcher.communicate(timeout=TIMEOUT)[0] for watcher in watchers)
+    (branch / "tv/b").write_text("a longer show\n")
+    server.await_text("tv", "/data/tv/b", "a longer show")
+    server.type("cp --live compose.yaml tv:/data/tv")
+    assert read_owners(branch / "tv/compose.yaml")[0] in (0, 1000)
+    before = server.list_tree()
+    server.type("down --yes")
+    await_no_mirror(server)
+    assert server.list_tree() == before
+
+
+@pytest.mark.long
+def test_a_service_starts_again_after_the_end_of_bindfs_and_waits_for_a_mergerfs_that_has_ended(server):
+    server.mount_mergerfs()
+    server.write(1000, web=["@/tv:/tv"])
+    server.up()
+    server.node.run("kill", "-KILL", *server.find_processes(BINDFS))
+    server.await_status("it has lost /tv")
+    server.await_text("web", "/tv/b", "show")
+    server.node.run("kill", "-KILL", *server.find_processes("^mergerfs"))
+    until(lambda: not server.node.podman("ps", "--quiet"), "the end of the service")
+    await_no_mirror(server)
+    server.node.run("umount", server.media)
+    server.mount_mergerfs()
+    server.await_text("web", "/tv/b", "show")
+    server.type("stop --yes")
+    await_no_mirror(server)
+
+
+@pytest.mark.long
+def test_only_the_disks_that_need_it_get_a_mirror_and_no_link_leads_out_of_one(server):
+    require_programs("ntfs-3g")
+    node = server.node
+    media = server.media
+    node.run("sh", "-ec", f"truncate -s 8M ntfs; mkntfs -qFf ntfs; ntfs-3g -o uid=1000,umask=7 ntfs {media}/films")
+    node.run("mount", "-t", "ramfs", "-o", "mode=755,noexec", "none", media / "tv")
+    node.mount_disk(media / "tv/old disk", "16M")
+    node.run("sh", "-ec", f"cd {media}/tv; mkdir in high; chgrp 65538 high")
+    server.write(web=["@:/data", "@:/seen:ro", "@/tv/in:/in"])
+    server.up()
+    server.inside("web", "cd /data; touch new films/new tv/old\\ disk/new tv/high/new; chgrp 60538 tv/high/new")
+    assert read_owners(node.path(media / "tv/high/new")) == (0, 65538)
+    mounts = {line.split()[1]: line for line in server.inside("web", "cat /proc/mounts").splitlines()}
+    mirrored = {path for path, line in mounts.items() if " fuse" in line}
+    assert mirrored == {"/data/films", "/data/tv", "/seen/films", "/seen/tv", "/in"}
+    assert "noexec" in mounts["/data/tv"]
+    assert [" ro,nosuid,nodev" in line for path, line in mounts.items() if path.startswith("/seen")] == [True] * 4
+    assert len(node.mounts(media)) == 3
+
+    node.run("sh", "-ec", f"cd {media}/tv; echo secret > high/a; rmdir in; ln -s high in")
+    assert "secret" not in server.inside("web", "cat /in/a", 1)
+    assert server.inside("web", "cat /data/tv/in/a") == "secret"
+    server.type("stop --yes")
+    await_no_mirror(server)
+
+
+@pytest.mark.long
+def test_a_failed_start_leaves_no_mirror_and_further_groups_reach_each_command(server):
+    server.mount_mergerfs()
+    server.write(1000, web=["@/tv:/tv"])
+    compose = server.grid.laptop.home / "compose.yaml"
+    text = compose.read_text()
+    compose.write_text(text.replace("init:", "group_add: [unheard], init:"))
+    assert "unheard" in server.up(status=1)
+    await_no_mirror(server)
+    compose.write_text(text.replace("init:", "group_add: [1500], init:"))
+    server.up()
+    assert "1500" in server.inside("web", "grep Groups /proc/1/status")
+    assert "1500" in server.type("exec choir/web -- id -G")
+    server.type("stop --yes")
+    assert "1500" in server.type("run choir/web -- id -G")
+    await_no_mirror(server)
+
+
+@pytest.mark.long
+def test_a_file_system_that_turns_root_away_is_refused_by_a_dry_run_and_can_be_read(server):
+    without_rights = ("setpriv", "--bounding-set", "-chown,-fowner,-dac_override,-dac_read_search")
+    (server.media / "tv/b").unlink()
+    server.node.run(*without_rights, "bindfs", server.media / "films", server.media / "tv")
+    server.restart()
+    await_cause(server, "root_refused")
+    server.write(1000, web=["@/tv:/data:ro"])
+    server.up()
+    server.write(1000, web=["@/tv:/data"])
+    login = f"--role user:{server.grid.world.alice.tid} --login alice.seed"
+    assert "no_root_squash" in server.up(f"--dry-run {login}", 1)
+    assert "no_root_squash" in server.up(status=1)
+    assert server.inside("web", "cat /data/a") == "film"
+
+
+@pytest.mark.long
+def test_a_read_only_share_of_0_20_works_without_bindfs_and_gets_its_owners_with_it(grid, tmp_path):
+    require_programs("mergerfs", "bindfs")
+    server = Server(grid(0), command_of_release("4c489b43", tmp_path))
+    server.mount_mergerfs()
+    server.node.run("mount", "--bind", os.devnull, shutil.which("bindfs"))
+    server.node.restart_agent(*server.owner, "--share", server.media)
+    until(lambda: server.grid.world.manager.nodes_find(features=["folders"]).nodes, "its new offer")
+    server.write(1000, web=["@/tv:/tv:ro"])
+    server.up()
+    server.restart()
+    await_cause(server, "no_bindfs")
+    server.await_text("web", "/tv/b", "show")
+    restart_service(server, "web")
+    server.write(1000, web=["@/tv:/tv"])
+    assert "apt-get install bindfs" in server.up(status=1)
+    assert server.inside("web", "cat /tv/b") == "show"
+    server.node.run("umount", shutil.which("bindfs"))
+    restart_service(server, "web")
+    assert server.inside("web", "stat -c %u /tv/b") == "1000"

@@ -4,8 +4,8 @@ import os
 import shlex
 import shutil
 
+import pytest
 from support.machines.forks import COMMAND
-from support.machines.hosts import Missing
 from support.machines.real_node import pool_of
 from support.waiting import until
 
@@ -63,7 +63,6 @@ class Server:
 
     def mount_mergerfs(self, options="cache.files=partial"):
         """Put the share on mergerfs, unless it is there, and mount that. Return the branch that has the files."""
-        require_programs("mergerfs", "bindfs")
         branch = self.grid.folder / "branch"
         if not branch.exists():
             self.media.rename(branch)
@@ -78,4 +77,5 @@ class Server:
 
 def require_programs(*names):
     if lacking := [name for name in names if not shutil.which(name)]:
-        raise Missing(f"this test of shares needs {', '.join(lacking)}")
+        give_up = pytest.fail if os.environ.get("CI") else pytest.skip
+        give_up(f"this test of shares needs {', '.join(lacking)}")
