@@ -165,9 +165,10 @@ def test_a_friend_can_open_no_port_and_his_network_of_the_same_name_is_another_o
 
 
 def test_a_suspension_closes_its_port_until_it_ends(machine, home):
-    home.run("workloadmanager reservation suspend broker --reason 'It is too loud.'")
+    number = json.loads(home.run("workloadmanager ps --json 2> /dev/null", "broker"))["reservation_id"]
+    home.run(f"workloadmanager reservation suspend {number} --reason 'It is too loud.'")
     machine.wait_for(lambda: home.list_open_ports() == (53, 222, 9091), "the end of the broker")
-    home.run("workloadmanager reservation resume broker")
+    home.run(f"workloadmanager reservation resume {number}")
     home.check()
 
 
