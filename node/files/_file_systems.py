@@ -23,7 +23,6 @@ class Mount(NamedTuple):
 
     path: Path
     kind: str
-    source: str
 
 
 def list_mounts(process: Path = Path("/proc/self")) -> dict[int, Mount]:
@@ -32,8 +31,8 @@ def list_mounts(process: Path = Path("/proc/self")) -> dict[int, Mount]:
     for line in (process / "mountinfo").read_bytes().split(b"\n")[:-1]:
         fields = os.fsdecode(line).split(" ")
         path = re.sub(r"\\([0-7]{3})", lambda escape: chr(int(escape[1], 8)), fields[4])
-        kind, source, *_ = fields[fields.index("-") + 1 :]
-        mounts[int(fields[0])] = Mount(Path(path), kind, source)
+        kind = fields[fields.index("-") + 1]
+        mounts[int(fields[0])] = Mount(Path(path), kind)
     return mounts
 
 

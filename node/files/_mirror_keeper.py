@@ -31,7 +31,7 @@ from ..system._mounts import (
 )
 from ..system._process import run
 
-SOURCE_PREFIX = "workloadmanager-mirror-"  # in tables of mounts, followed by the PID of the keeper
+KIND_PREFIX = "fuse.workloadmanager-"  # in tables of mounts, followed by the PID of the keeper
 MAX_MESSAGE = 8192  # bytes
 
 _ORIGINAL = Path("original/entry")  # bindfs mirrors the folder around it, as it can be a file
@@ -71,7 +71,7 @@ def _start_bindfs(original: int, first_id: str, group_map: str) -> subprocess.Po
     attach_at_new_path(original, _ORIGINAL)
     Path("groups").write_text(group_map, "ascii")
     options = [f"--uid-offset={first_id}", f"--gid-offset={first_id}", "--map-group=groups", "--multithreaded"]
-    options.append(f"-ofsname={SOURCE_PREFIX}{os.getpid()}")
+    options.append(f"-osubtype={KIND_PREFIX.removeprefix('fuse.')}{os.getpid()}")
     if os.statvfs(original).f_flag & os.ST_NOEXEC:
         options.append("-onoexec")
     if re.match(r"\D*2", run("bindfs", "--fuse-version")):  # libfuse 2 would write each page by itself

@@ -107,8 +107,8 @@ def describe_lost_mirror(workload: LocalWorkload, pid: int) -> str:
     if workload.options.folders:
         with suppress(OSError):  # the container has just ended
             for mount in list_mounts(find_proc_folder(pid)).values():
-                is_mirror = mount.source.startswith(keeper.SOURCE_PREFIX)
-                if is_mirror and not _is_keeper(mount.source.removeprefix(keeper.SOURCE_PREFIX)):
+                is_mirror = mount.kind.startswith(keeper.KIND_PREFIX)
+                if is_mirror and not _is_keeper(mount.kind.removeprefix(keeper.KIND_PREFIX)):
                     return f"it has lost {mount.path}, as bindfs or the file system of that has ended on its server"
     return ""
 

@@ -32,6 +32,15 @@ for name in ("wal", "delete"):
         database.execute("update counter set value = value + 1")
     database.close()
 """
+SETUP = """
+import pathlib, sys, types
+from workloadmanager.cli.commands.farmer import _node_shares as shares
+session = types.SimpleNamespace(note=print)
+sys.stderr = sys.stdout
+shares.require_shares(session, sys.argv[1:])
+shares.warn_of_unwritable(session, [pathlib.Path(sys.argv[1])])
+print(shares.list_share_packages(sys.argv[1:]))
+"""
 WATCH = """
 libc = ctypes.CDLL(None)
 events = libc.inotify_init()
@@ -227,3 +236,18 @@ def test_a_read_only_share_of_0_20_works_without_bindfs_and_gets_its_owners_with
     server.node.run("umount", shutil.which("bindfs"))
     restart_service(server, "web")
     assert server.inside("web", "stat -c %u /tv/b") == "1000"
+
+
+@pytest.mark.long
+def test_setup_wants_bindfs_only_where_it_is_needed_and_refuses_a_share_that_root_cannot_open(server):
+    def check_share():
+        return server.node.run(sys.executable, "-c", SETUP, server.media, check=False)
+
+    server.node.run("mount", "--bind", os.devnull, shutil.which("bindfs"))
+    assert check_share() == "[]"
+    server.mount_mergerfs()
+    warning, packages = check_share().splitlines()
+    assert "apt-get install bindfs" in warning
+    assert packages == "['bindfs']"
+    server.node.run("kill", "-KILL", *server.find_processes("^mergerfs"))
+    until(lambda: "root cannot open" in check_share(), "the refusal")
