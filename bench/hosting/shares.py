@@ -14,7 +14,7 @@ from rows import Row, compared_without_bar
 from support.machines import nodes
 from support.machines.hosts import Missing
 from support.machines.real_node import RealGrid
-from support.machines.sharing import Server
+from support.sharing import Server
 
 MEBIBYTES = 512
 SCRIPT = f"""

@@ -9,7 +9,7 @@ from contextlib import closing
 
 import pytest
 from support.machines.releases import command_of_release
-from support.machines.sharing import Server, require_programs
+from support.sharing import Server, require_programs
 from support.waiting import TIMEOUT, until
 
 pytestmark = pytest.mark.node
