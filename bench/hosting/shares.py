@@ -13,8 +13,8 @@ from measuring import take_turns
 from rows import Row, compared_without_bar
 from support.machines import nodes
 from support.machines.hosts import Missing
-from support.machines.own_server.sharing import Server
 from support.machines.real_node import RealGrid
+from support.steps.sharing import Server
 
 MEBIBYTES = 512
 SCRIPT = f"""

@@ -8,8 +8,8 @@ import sys
 from contextlib import closing
 
 import pytest
-from support.machines.own_server.sharing import Server, require_programs
 from support.machines.releases import command_of_release
+from support.steps.sharing import Server, require_programs
 from support.waiting import TIMEOUT, until
 
 pytestmark = pytest.mark.node

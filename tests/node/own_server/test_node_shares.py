@@ -7,10 +7,10 @@ import threading
 import pytest
 from support.machines.node_grids import application
 from support.machines.old_host import OldHost
-from support.machines.own_server.sharing import Server
 from support.machines.real_node import shell
 from support.machines.releases import command_of_release
 from support.machines.repositories import LOGIN, RestServer
+from support.steps.sharing import Server
 from support.waiting import TIMEOUT, until
 
 from workloadmanager.errors import InputError

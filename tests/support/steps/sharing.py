@@ -4,8 +4,8 @@ import os
 import shlex
 import shutil
 
-import pytest
 from support.machines.forks import COMMAND
+from support.machines.node_grids import lacks
 from support.machines.real_node import pool_of
 from support.waiting import until
 
@@ -77,5 +77,4 @@ class Server:
 
 def require_programs(*names):
     if lacking := [name for name in names if not shutil.which(name)]:
-        give_up = pytest.fail if os.environ.get("CI") else pytest.skip
-        give_up(f"this test of shares needs {', '.join(lacking)}")
+        lacks(f"this test of shares needs {', '.join(lacking)}")
