@@ -1,6 +1,6 @@
 """Who has which port of this machine. That is in a file, so the order of starts after a reboot does not decide it."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from shutil import which
 
@@ -31,7 +31,7 @@ class _Holder(msgspec.Struct, frozen=True):
 
 def read_open_ports(folder: Path) -> list[Port]:
     """Return the ports that the node in a folder has opened for apps."""
-    return sorted(_list_targets(_load(folder)))
+    return sorted(_list_targets(_load(folder).values()))
 
 
 class OpenPorts:
@@ -43,7 +43,7 @@ class OpenPorts:
         self._networks = networks
         self._owner = str(options.owner_id)
         self._holders = _load(options.folder)
-        self._save({name: holder for name, holder in self._holders.items() if holder.customer == self._owner})
+        firewall.set_open_ports(_list_targets(self._select_own(self._holders)))
 
     def explain_refusal(self, container: LocalWorkload) -> str:
         """Return why a container may have no ports at all, or an empty string."""
@@ -54,7 +54,8 @@ class OpenPorts:
         """Raise `RuntimeError` unless a container can have its ports. The services of an app can hand theirs on."""
         if refusal := self.explain_refusal(container):
             raise RuntimeError(refusal)
-        held = {port: each.reservation_id for each in self._holders.values() for port in (*each.ports, *each.kept)}
+        holders = self._select_own(self._holders)
+        held = {port: each.reservation_id for each in holders for port in (*each.ports, *each.kept)}
         new = [port for port in container.options.ports if held.get(port) != container.reservation_id]
         if not new:
             return
@@ -87,10 +88,14 @@ class OpenPorts:
 
     def _save(self, holders: Mapping[str, _Holder]) -> None:
         holders = {name: holder for name, holder in holders.items() if holder.ports or holder.kept}
-        self._firewall.set_open_ports(_list_targets(holders))
+        self._firewall.set_open_ports(_list_targets(self._select_own(holders)))
         if holders != self._holders:
             replace_private_file(self._options.folder / _FILE, msgspec.json.encode(holders))
             self._holders = holders
+
+    def _select_own(self, holders: Mapping[str, _Holder]) -> list[_Holder]:
+        """Leave out the containers of an earlier owner."""
+        return [holder for holder in holders.values() if holder.customer == self._owner]
 
     def _describe_listeners(self) -> dict[Port, str]:
         """Return who has each port of the machine itself, and how to free it."""
@@ -110,10 +115,10 @@ def _load(folder: Path) -> dict[str, _Holder]:
         return {}
 
 
-def _list_targets(holders: Mapping[str, _Holder]) -> dict[Port, Target]:
+def _list_targets(holders: Iterable[_Holder]) -> dict[Port, Target]:
     """Return where each port leads. While a service hands one to another, the later one has it."""
     return {
         Port.parse(port): Target(holder.netns_name, holder.address, inner)
-        for holder in holders.values()
+        for holder in holders
         for port, inner in holder.ports.items()
     }
