@@ -3,6 +3,7 @@
 import itertools
 import socket
 from contextlib import contextmanager, suppress
+from functools import partial
 
 from workloadmanager.node.system._process import enter_netns
 
@@ -77,6 +78,8 @@ class Home:
 
 
 class HomeApp(Revisions):
+    """An app in a `Home`. Its methods take the number of a service, by default that of the first."""
+
     def __init__(self, home, reservation, subnet):
         super().__init__(home.grid, reservation)
         self.home = home
@@ -85,6 +88,13 @@ class HomeApp(Revisions):
     def wait(self):
         self.home.grid.wait(self.reservation)
         return self
+
+    def run(self, *arguments, **more):
+        """Do as `Revisions.run` does, also beside later apps."""
+        self.sign(*arguments, **more)
+        poll = partial(self.world.manager.workloads_list, node_id=self.home.node.node_id, cursor=self.id + 1)
+        until(lambda: not any(each.workload_id.startswith(f"{self.id}-") for each in poll().workloads), "the change")
+        return self.outcome()
 
     def await_error(self, number=2):
         """The message of a workload, once it has failed."""
