@@ -105,7 +105,7 @@ costs: install  ## send each call and form REQUESTS extreme requests of each sor
 data: install  ## do STEPS ordinary things to apps on real NODES, which must lose no record; as root
 	$(TEST) -n $(or $(NODES),4) trials/data --data-steps $(or $(STEPS),1000) $(ARGUMENTS)
 
-machine: install  ## set up a single host, a node and a server, each on a whole Debian 13 machine in a container; as root
+machine: install  ## set up a single host, a home server, a node and a server, each on a whole Debian 13 machine; as root
 	$(STORIES) -n 3 --dist loadfile $(GO_ON) trials/machine --ignore $(KERNEL_STORY) $(ARGUMENTS)
 
 kernel: install  ## take the steps that need Debian's own kernel, on such a machine in QEMU; as root

@@ -63,10 +63,10 @@ class OpenPorts:
             raise RuntimeError("its node needs conntrack to open ports; run this there: sudo apt-get install conntrack")
         others = self._describe_listeners()
         for port, reservation_id in held.items():
-            others[Port.parse(port)] = f"reservation {reservation_id}; close it there"
+            others[Port.parse(port)] = f"reservation {reservation_id}"
         for port in new:
             if other := others.get(Port.parse(port)):
-                raise RuntimeError(f"the port {port} of its node is taken by {other}, or choose another port")
+                raise RuntimeError(f"the port {port} of its node is taken by {other}; choose another port")
 
     def open(self, container: LocalWorkload, netns: Namespace | None, *, can_go_back: bool) -> None:
         """Give a container its checked ports, and close its others. Without ``netns``, it gets none."""
@@ -98,13 +98,13 @@ class OpenPorts:
         return [holder for holder in holders.values() if holder.customer == self._owner]
 
     def _describe_listeners(self) -> dict[Port, str]:
-        """Return who has each port of the machine itself, and how to free it."""
+        """Return who has each port of the machine itself."""
         found = {}
         for port, program in find_listeners(with_names=True).items():
-            found[port] = f"the program {program}; stop that" if program else "a service of its kernel; stop that"
+            found[port] = f"the program {program}" if program else "a service of its kernel"
         for netns in self._networks.list_all():
-            found[Port("udp", netns.tunnel_port)] = f"the tunnel of reservation {netns.reservation_id}; delete that"
-        found[Port("tcp", self._options.ssh_port)] = "the node's own SSH; move that with --ssh-port"
+            found[Port("udp", netns.tunnel_port)] = f"the tunnel of reservation {netns.reservation_id}"
+        found[Port("tcp", self._options.ssh_port)] = "the node's own SSH (--ssh-port)"
         return found
 
 
