@@ -183,7 +183,7 @@ def test_down_leaves_the_other_apps_running_and_gives_its_ports_back_to_docker(m
 
 
 def test_uninstalling_leaves_no_rule_mount_or_process_and_all_films(machine, home):
-    traces = "(nft list ruleset; iptables-save; findmnt --list; ip link) | grep -E 'workloadmanager|wmh|bindfs'"
+    traces = "(nft list ruleset; iptables-save; findmnt --list; ip link) 2>&1 | grep -E 'workloadmanager|wmh|bindfs'"
     traces = f"{traces} || true; ip netns; pgrep -l 'bindfs|conmon|caddy|mosquitto|transmission' || true"
     assert "bindfs" in machine.run(traces)
     machine.follow(*list_commands("docs/own-server.md", "Uninstall"))
