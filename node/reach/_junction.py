@@ -41,6 +41,10 @@ table bridge shared {{
   }}
 }}
 table inet shared {{
+  chain untracked {{ type filter hook prerouting priority raw;
+    iifname "{_LINK}" notrack accept
+    $untracked
+  }}
   chain networks {{
     $networks
   }}
@@ -114,10 +118,12 @@ def _plan_link(netns_name: str, members: Sequence[Member]) -> _Link:
         addresses = nft_list(sorted({member.address for member in members if network in member.networks}))
         networks.append(f"ip saddr {addresses} ip daddr {addresses} accept")
     veths = nft_list(f'"{member.veth}" . {member.address}' for member in own)
+    others = {member.address for member in members if member.netns_name != netns_name}
+    untracked = f"ip daddr {nft_list(sorted(others))} notrack" if others else ""  # no rule needs their state
     return _Link(
-        rules=_RULES.substitute(members=veths, networks="\n".join(networks)),
+        rules=_RULES.substitute(members=veths, untracked=untracked, networks="\n".join(networks)),
         own={member.address for member in own},
-        others={member.address for member in members if member.netns_name != netns_name},
+        others=others,
     )
 
 

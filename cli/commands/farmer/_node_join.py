@@ -29,7 +29,7 @@ from ._node_unit import LOG, NAME, install_unit, last_lines, refuse_another_node
 
 if TYPE_CHECKING:
     from ....models.manager import Manager
-    from ....models.replies import FoundNode
+    from ....models.replies import FoundNode, JoinedNode
     from ....node import Options
 
 START_TIMEOUT = 180  # seconds until the node has to poll; it first makes a file system and starts a container
@@ -78,10 +78,7 @@ def join_farm(
     typed = replace(typed, open_firewall=offer_to_open(session, needs, choice=typed.open_firewall))
     firewall = check_firewall(needs)
     warn_of_nat(session, typed)
-    try:
-        joined = manager.nodes_join(node_id=key.node_id, token=token, hostname=socket.gethostname())
-    except InputError:  # an older server does not take the host name
-        joined = manager.nodes_join(node_id=key.node_id, token=token)
+    joined = _use_token(manager, key.node_id, token)
     typed = replace(typed, owner_id=typed.owner_id or _find_farmer(manager, joined.farm_id))
     run = node_command(server, joined.farm_id, typed.argv())
     result = {"node_id": key.node_id, "farm_id": joined.farm_id, "command": run, "polls": has_systemd()}
@@ -104,6 +101,13 @@ def join_farm(
         session.note(f"Warning: it gets no reservations until you {'resume' if found.approved else 'approve'} it.")
     session.note(f"The service {NAME} starts with the machine. Its log: sudo {LOG} --follow")
     session.note("Next: open Farm in the dashboard, where you see the node, and confirm payments.")
+
+
+def _use_token(remote: client.Client, node_id: str, token: str) -> JoinedNode:
+    try:
+        return remote.nodes_join(node_id=node_id, token=token, hostname=socket.gethostname())
+    except InputError:  # an older server does not take the host name
+        return remote.nodes_join(node_id=node_id, token=token)
 
 
 def _find_farmer(remote: client.Client, farm_id: int) -> int:

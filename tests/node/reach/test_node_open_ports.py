@@ -3,8 +3,8 @@
 import socket
 
 import pytest
-from support.machines.home import Home, passes
 from support.machines.hosts import run
+from support.machines.own_server import Home, passes
 from support.machines.real_node import shell
 from support.suspensions import suspend
 from support.waiting import until

@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 from support.machines.firewalls import start_firewall
-from support.machines.home import Home, passes
 from support.machines.joining import RentedServer
 from support.machines.node_grids import lacks, public_around
+from support.machines.own_server import Home, passes
 from support.waiting import until
 
 pytestmark = [pytest.mark.node, pytest.mark.long]

@@ -2,7 +2,7 @@
 
 import pytest
 from support.machines.firewalls import start_firewall
-from support.machines.home import Home, passes
+from support.machines.own_server import Home, passes
 from support.waiting import until
 
 pytestmark = pytest.mark.node

@@ -3,9 +3,9 @@
 import socket
 
 import pytest
-from support.machines.home import Home, passes
 from support.machines.hosts import run
 from support.machines.node_grids import application
+from support.machines.own_server import Home, passes
 from support.machines.real_node import shell
 from support.suspensions import resume, suspend
 from support.waiting import until
