@@ -31,6 +31,7 @@ from hosting.backups import measure_backups
 from hosting.gateway import measure_gateway
 from hosting.moving_in import measure_moving_in
 from hosting.pool import measure_pool
+from hosting.reach import measure_reach
 from hosting.real_nodes import measure_node
 from hosting.shares import measure_shares
 from hosting.up import measure_single_host, measure_up
@@ -70,6 +71,7 @@ BENCHMARKS = {
     "backups": (measure_backups, 3),
     "shares": (measure_shares, 7),
     "pool": (measure_pool, 7),
+    "reach": (measure_reach, 7),
     "moving-in": (measure_moving_in, 3),
 }
 """The function of each benchmark, and its rounds. They are fixed, so that nobody adds rounds until a row holds."""
