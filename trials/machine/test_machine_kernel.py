@@ -1,6 +1,6 @@
 """What needs Debian's own kernel, on a single host with 2 GiB and Docker.
 
-Emulation is slow, so the first two steps still run in a container. At each boot, the node creates its containers anew.
+Emulation is slow, so the first three steps still run in a container. At each boot, the node creates its containers anew.
 """
 
 import shutil
@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
+from machine.base import ADDRESS
 from machine.own_server import (
     INSTALLATION,
     MEDIA,
@@ -34,6 +35,12 @@ from support.machines.public import DOMAIN
 pytestmark = [pytest.mark.node, pytest.mark.long]
 
 LIMITED = Path(__file__).with_name("limited.yaml")
+LIBRARY = Path(__file__).with_name("library.yaml")
+MOUNT_BOOKS = f"""
+install --directory --owner 1000 /mnt/disk {MEDIA}/books
+echo '/mnt/disk {MEDIA}/books fuse.mergerfs allow_other,minfreespace=1M' >> /etc/fstab
+systemctl daemon-reload
+mount {MEDIA}/books"""
 HOLD_PAUSE = """
 until grep -qx 1 $(find /sys/fs/cgroup -name cgroup.freeze) 2>/dev/null; do sleep 0.2; done
 pkill -STOP -x restic
@@ -77,6 +84,14 @@ def test_it_gets_a_pool_with_three_services_and_their_backups(around, machine, a
     deploy_films(around)
 
 
+def test_two_apps_get_a_network_a_share_on_mergerfs_and_an_open_port(machine, alice):
+    machine.follow("apt-get install mergerfs")
+    machine.run(MOUNT_BOOKS)
+    machine.run(f"workloadmanager setup {DOMAIN} --yes")
+    for name, opened in (("library", "web"), ("reader", "none")):
+        alice.type("up", LIBRARY, *SIGNED, "--name", name, "--share", MEDIA, "--join", "backend", "--open", opened)
+
+
 def test_with_its_own_kernel_they_run_under_cgroups_2_crun_and_apparmor(around, alice):
     around.emulate_machine()
     machine = around.machine
@@ -93,6 +108,19 @@ def test_after_that_boot_an_app_has_its_single_file_and_sees_what_the_server_dro
     alice.type("exec", "films/web", "--", "touch", "/media/written")
     assert machine.run(f"stat --format %u {MEDIA}/written") == "1000"
     alice.type("down", "films", "--yes")
+
+
+def test_after_that_boot_a_neighbour_and_a_visitor_read_a_file_on_mergerfs_until_a_ban(around, machine, alice):
+    borrow = ("exec", "reader/web", "--", "sh", "-ec", "echo a book > /books/new; wget -qO- library-web-1:8000/new")
+    machine.wait_for(lambda: alice.type(*borrow, status=None) == "a book", "an answer of the neighbour")
+    assert machine.run("stat --format %u /mnt/disk/new") == "1000"
+    url = f"http://{ADDRESS}:8080/new"
+    assert around.visit(url) == "a book"
+    machine.run(f"iptables --insert INPUT --source {around.visitor.address} -p tcp --dport 8080 --jump REJECT")
+    assert (around.visit(url), alice.fetch(url)) == ("", "a book")
+    for name in ("library", "reader"):
+        alice.type("down", name, "--yes")
+    machine.wait_for(lambda: not machine.run("pgrep -x bindfs", check=False), "the end of bindfs")
 
 
 def test_the_customer_reaches_her_app_through_the_wireguard_of_the_kernel(machine, alice):
