@@ -22,11 +22,13 @@ echo {number} | dd of=sparse conv=notrunc 2>&1
 echo {number} >> small
 if [ -e many/{number} ]; then rm many/{number}; else echo new > many/{number}; fi
 """
+# A ledger is a copied file. Its links are not counted, as a node moves it by linking it below its own mount.
 _DESCRIBE = """
 cd tree
 {
     find . -type f ! -name 'growing*' -exec md5sum {} +
-    find . ! -type d -exec stat -c '%N %F %u:%g %a %h' {} +
+    find . ! -type d ! -name 'ledger-*' -exec stat -c '%N %F %u:%g %a %h' {} +
+    find . -name 'ledger-*' -exec stat -c '%N %F %u:%g %a' {} +
     find . -type d -exec stat -c '%n %u:%g %a' {} +
     echo "$(head -c 9000000 growing | md5sum) start of growing"
     echo "$(($(du -m sparse | cut -f1) < 10)) sparse has holes"

@@ -1,6 +1,6 @@
 """What needs Debian's own kernel, on a single host with 2 GiB and Docker.
 
-Emulation is slow, so the first three steps still run in a container. At each boot, the node creates its containers anew.
+Emulation is slow, so the first three steps run in a container. At each boot, the node creates its containers anew.
 """
 
 import shutil
