@@ -23,7 +23,7 @@ _SSH = (
     *("-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null", "-o", "ServerAliveInterval=60"),
 )
 _ADAPT = rf"""
-echo '/dev/vda / ext4 errors=remount-ro 0 1' > /etc/fstab
+echo '/dev/vda / ext4 errors=remount-ro 0 1' >> /etc/fstab
 printf 'auto eth0\niface eth0 inet static\naddress {ADDRESS}/24\ngateway {NEAR}.254\n' > /etc/network/interfaces.d/eth0
 loginctl enable-linger root  # or each command waits for a new user manager of systemd
 """
