@@ -112,10 +112,10 @@ def test_a_browser_installs_and_reads_wordpress_that_runs_behind_nat(lab, page, 
     first = page.goto("http://choir.gw.example")
     assert page.url == f"{address}/wp-admin/install.php"
     assert first.security_details()["issuer"].startswith("Pebble")
+    expect(page.locator("#pass1")).not_to_have_value("", timeout=START * 1000)  # a script proposes one
     page.get_by_label("Site Title").fill("The Valley Choir")
     page.get_by_label("Username").fill("alice")
     page.get_by_label("Your Email").fill("alice@example.org")
-    expect(page.locator("#pass1")).not_to_have_value("", timeout=START * 1000)  # a script proposes one
     page.get_by_role("button", name="Install WordPress").click()
     page.get_by_role("heading", name="Success!").wait_for()
 
