@@ -30,3 +30,18 @@ def test_visitors_reach_an_open_port_and_apps_reach_each_other_until_they_are_de
     until(lambda: "dport 222 " not in node.run("iptables", "--list-rules"), "the end of the rule")
     node.run("nft", "delete", "table", "ip", "filter")
     assert here.traces() == []
+
+
+def test_the_rules_of_an_open_port_are_not_written_again_while_they_are_intact(grid):
+    here = grid(0)
+    node = here.add_node("--open-firewall")
+    reload = start_firewall(node, "a last REJECT")
+    Home(here, node).run(git={"ports": {"222/tcp": 80}})
+
+    def list_after_a_check():
+        node.run("sh", "-ec", reload)
+        until(lambda: "dport 222 " in node.run("iptables", "--list-rules"), "the return of the opening")
+        return node.run("nft", "--handle", "list", "table", "ip", "workloadmanager")
+
+    before = list_after_a_check()
+    assert list_after_a_check() == before
