@@ -19,7 +19,7 @@ from urllib.error import HTTPError
 from urllib.parse import urlencode, urlsplit
 from urllib.request import HTTPRedirectHandler, HTTPSHandler, ProxyHandler, Request, build_opener
 
-from .root_certificates import find_fallback_file
+from .common.root_certificates import find_fallback_file
 
 __all__: list[str] = []  # nothing here is for other programs
 

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 from nacl.exceptions import CryptoError
 
+from .common.private_files import read_private
+from .common.text_files import text_of
 from .errors import InputError, PermissionDenied, Unavailable
-from .private_files import read_private
-from .text_files import text_of
 
 if TYPE_CHECKING:
     from nacl.secret import SecretBox

@@ -8,7 +8,8 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, NamedTuple
 
 from .. import drafts
-from ..amounts import money_in
+from ..common.amounts import money_in
+from ..common.words import date
 from ..directory import digits_of
 from ..errors import Conflict, InputError, NotFound
 from ..models.calls import CallMethods
@@ -17,7 +18,6 @@ from ..models.replies import Balance, BalanceEntry, BalanceList, CountedDeposit
 from ..rules.money._bank import is_reference, read_reference
 from ..rules.money._deposits import Deposit, check_amount, check_deposit, scale_amount
 from ..signing import Key, sign_deposit
-from ..words import date
 
 if TYPE_CHECKING:
     from segno import QRCode

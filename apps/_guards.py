@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterable
 
 from .. import drafts
+from ..common.words import date
 from ..drafts.revisions._entries import ContainerEntry
 from ..errors import Conflict, printable
 from ..models.manager import Manager
@@ -15,7 +16,6 @@ from ..rules.hosting._uploads import (
     read_image_digest,
 )
 from ..rules.status._labels import AppLabel
-from ..words import date
 from ._app import describe_dead_node
 
 

@@ -7,12 +7,12 @@ from time import time
 from typing import NamedTuple
 
 from .. import rules
+from ..common.words import duration
 from ..drafts.backups._ways_back import describe_last_snapshot, lacks_snapshot
 from ..models.replies import ReservationWithStatus, StatusWorkload
 from ..rules.status._labels import AppLabel
 from ..rules.status._updates import advise_on_updates
 from ..rules.status._workloads import refine_status, summarize_workload
-from ..words import duration
 from ._app import label_workload
 from ._events import OnEvent, Progress
 

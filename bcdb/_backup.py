@@ -12,8 +12,8 @@ from typing import NamedTuple
 import msgspec
 from lmdb.verify import VerifyError, verify
 
+from ..common.private_files import new_private_file
 from ..errors import Conflict, InputError, Unavailable
-from ..private_files import new_private_file
 from ._files import DATA_FILE, LOCK_FILE, made_beside
 from ._lmdb import LmdbTables, LmdbView, translated
 from ._lmdb_open import LAYOUT, opened, read_layout

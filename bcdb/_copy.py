@@ -15,8 +15,8 @@ from typing import NamedTuple
 
 import msgspec
 
+from ..common.words import count
 from ..errors import Conflict
-from ..words import count
 from ._restored import read_restored_id
 from ._store import Store
 from .tables import _keys as keys

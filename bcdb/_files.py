@@ -11,8 +11,8 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from tempfile import mkdtemp
 
+from ..common.private_files import sync
 from ..errors import Conflict, InputError, Unavailable
-from ..private_files import sync
 
 MEMORY = ":memory:"  # the path of a temporary store
 _SCHEME = re.compile(r"\s*([A-Za-z][A-Za-z0-9+.-]*)://")

@@ -8,9 +8,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
+from ..common.private_files import new_private_file
+from ..common.words import count
 from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
-from ..private_files import new_private_file
-from ..words import count
 from ._backup import Backup, Contents, backed_up, copy_backup, is_backup, read_copy, refuse_problems
 from ._files import DATA_FILE, is_database, locked, made_beside, made_inside, path_exists, require_folder
 from ._lmdb import LmdbView, translated

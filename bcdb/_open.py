@@ -70,6 +70,6 @@ def import_postgres() -> ModuleType:
     try:
         return import_module(".postgres", __package__)
     except ImportError as error:
-        from ..extras import describe_missing
+        from ..common.extras import describe_missing
 
         raise InputError(describe_missing("a store on PostgreSQL", error.name, "postgres")) from error

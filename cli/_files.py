@@ -8,9 +8,9 @@ from pathlib import Path
 from shlex import quote
 from typing import BinaryIO, NotRequired, TypedDict
 
+from ..common.private_files import new_private_file, read_private, replace_private_file
+from ..common.text_files import text_of
 from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
-from ..private_files import new_private_file, read_private, replace_private_file
-from ..text_files import text_of
 from ._lazy import bcdb
 
 STANDARD = "-"  # the name of stdin as an input, and of stdout as an output

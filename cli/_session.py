@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, cast
 
 import typer
 
+from ..common.private_files import read_private
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
-from ..private_files import read_private
 from ._connecting import KEY_VARIABLE, Login, try_guessed_role
 from ._files import find_server_configuration, read_logins, write_logins
 from ._lazy import actors, address, bcdb, client, host, launcher, server, signing
@@ -34,7 +34,7 @@ from ._text import (
 )
 
 if TYPE_CHECKING:
-    from ..configuration import Configuration
+    from ..common.configuration import Configuration
     from ..key_files import KeyFile
     from ..models.calls import CallMethods
     from ..models.manager import Manager

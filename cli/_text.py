@@ -19,9 +19,9 @@ from operator import itemgetter
 from textwrap import wrap
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TextIO, TypeVar
 
+from ..common.text_files import csv_of
+from ..common.words import count, duration, moment
 from ..errors import WorkloadManagerError, printable
-from ..text_files import csv_of
-from ..words import count, duration, moment
 from ._lazy import schema
 
 if TYPE_CHECKING:

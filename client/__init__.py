@@ -11,7 +11,7 @@
 
 from typing import TYPE_CHECKING
 
-from ..lazy_names import import_on_use
+from ..common.lazy_names import import_on_use
 from . import _ssh_protocol
 from ._connect import connect
 from ._tunnel import is_connected as is_connected

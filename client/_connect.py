@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..address import parse_address
+from ..common.extras import require_library
 from ..errors import InputError
-from ..extras import require_library
 from ..schema import brief, shown
 from ..signing import Key
 

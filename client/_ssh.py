@@ -17,8 +17,8 @@ import asyncssh
 import msgspec
 
 from .. import rules, signing
+from ..common.event_loops import start_loop
 from ..errors import InputError, Overloaded, PermissionDenied, Unavailable, WorkloadManagerError
-from ..event_loops import start_loop
 from ._ssh_protocol import ALGORITHMS, MAX_REQUEST, Hop, Request, error_of, key_data
 
 T = TypeVar("T")

@@ -10,8 +10,8 @@ from shlex import quote
 import msgspec
 
 from ..bcdb import HOST_PREFIX, Key, Reader, Transaction
+from ..common.words import DAY, count
 from ..errors import Conflict
-from ..words import DAY, count
 from ._entries import AVAILABILITY, summaries_of
 
 UNCLAIMED = "node_unclaimed"

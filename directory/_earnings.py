@@ -6,10 +6,10 @@ from decimal import MAX_PREC, Decimal, localcontext
 from operator import attrgetter
 from typing import Any, NamedTuple
 
+from ..common.words import date
 from ..models.calls import CallMethods
 from ..models.replies import EarningsMonth, EarningsPayment
 from ..schema import NOT_SET
-from ..words import date
 
 _SUMS = ("received", "returned", "earned", "owed", "credit")
 

@@ -14,9 +14,9 @@ import msgspec
 
 from ..actors import clock_warning, describe_recovery
 from ..bcdb import Vitals, is_folder, read_refusals
+from ..common.words import count, format_bytes, moment
 from ..errors import WorkloadManagerError
 from ..rules import NextAction
-from ..words import count, format_bytes, moment
 from ._runtime import Runtime
 
 _NEARLY_FULL = 0.8  # the share of a limit from which a check warns

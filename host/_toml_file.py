@@ -7,9 +7,9 @@ from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Any, Self
 
+from ..common.text_files import text_of
 from ..errors import InputError, Problem
 from ..schema import TomlText, near_miss, shown
-from ..text_files import text_of
 
 _MAX_FILE_BYTES = 2**18
 

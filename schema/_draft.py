@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from ..common.text_files import text_of, unseen_near
 from ..errors import InputError, Problem, SchemaError
-from ..text_files import text_of, unseen_near
 from ._conversion import field_name
 
 if TYPE_CHECKING:

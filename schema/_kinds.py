@@ -15,7 +15,7 @@ from typing import Annotated, Any, cast
 
 from msgspec import UNSET, Meta, UnsetType
 
-from ..released import with_released
+from ..common.released import with_released
 from ._conversion import (
     Conversion,
     Refusal,

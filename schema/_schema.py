@@ -12,8 +12,8 @@ from typing import Any, Literal, TypeVar
 import msgpack  # type: ignore[import-untyped]  # the library carries no types
 import msgspec
 
+from ..common.released import with_released
 from ..errors import InputError
-from ..released import with_released
 from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, check_size, closest_field, field_name, shown
 from ._kinds import ID, Kind, run_hook, show_unchanged
 from ._property import Property

@@ -4,7 +4,7 @@ Serving needs the extra ``server``; its options and its configuration file do no
 """
 
 from ..address import DEFAULT_PORT, Address, parse_address
-from ..configuration import ADDRESS, FORMATS, LEVELS, Configuration
+from ..common.configuration import ADDRESS, FORMATS, LEVELS, Configuration
 from ._access import read_role
 from ._configuration import Checked, SecretsFile, check, new_secret, read_configuration, read_secrets, require_role
 from ._configuration import send_test_message as send_test_message  # for the command line alone

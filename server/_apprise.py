@@ -16,9 +16,9 @@ from smtplib import SMTPException, SMTPRecipientsRefused, SMTPResponseException
 from ssl import SSLCertVerificationError
 from typing import TYPE_CHECKING
 
+from ..common.extras import describe_missing
 from ..directory import ADDRESS, sends_mail, url_for
 from ..errors import InputError
-from ..extras import describe_missing
 from ..schema import brief
 from ._logs import log_unexpected
 

@@ -10,9 +10,9 @@ from datetime import datetime
 from functools import cache
 from pathlib import Path
 
+from ..common.private_files import is_open_to_others
 from ..errors import InputError
 from ..host import State, certificate_check
-from ..private_files import is_open_to_others
 from ..schema import brief
 from ._options import Gedis
 

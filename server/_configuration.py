@@ -17,13 +17,13 @@ from urllib.parse import quote
 
 from ..address import Address
 from ..bcdb import is_folder
-from ..configuration import OPTIONS, Configuration, Option, resolved
+from ..common.configuration import OPTIONS, Configuration, Option, resolved
+from ..common.extras import require_library
+from ..common.private_files import is_open_to_others
+from ..common.released import with_released
 from ..directory import address_for
 from ..errors import Conflict, InputError, NotFound, Problem, Unavailable, WorkloadManagerError
-from ..extras import require_library
 from ..host import TomlFile, default_path, folder_at, read_fields, read_manifest, read_settings
-from ..private_files import is_open_to_others
-from ..released import with_released
 from ..schema import near_miss, shown
 from ._access import read_role, safe_name, validate_secrets
 from ._apprise import send

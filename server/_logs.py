@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, TextIO
 
 from ..bcdb import next_origin, origin_name
-from ..configuration import LEVELS
+from ..common.configuration import LEVELS
 from ..errors import Internal, printable
 
 _PIPE_BUF = 4096  # bytes that a pipe takes without blocking if it is ready for writing

@@ -20,8 +20,8 @@ import uvloop
 
 from ..actors import RateLimit, catch_up, find_approved
 from ..address import ENCRYPTED, HTTP, Address
+from ..common.event_loops import isolate_thread, make_loop
 from ..errors import Overloaded, Unavailable, in_words
-from ..event_loops import isolate_thread, make_loop
 from ..host import Periodic, Runtime, ServerFigures, WorkloadManager, info_of
 from ._access import LOGIN, WATCH, Login, Watch
 from ._budget import Slot

@@ -24,10 +24,10 @@ from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
 from ..actors import Role
+from ..common.request_limits import read_form
+from ..common.words import date, span
 from ..errors import InputError, Internal, NotFound, WorkloadManagerError
-from ..request_limits import read_form
 from ..schema import brief
-from ..words import date, span
 from .app._actions import delete_page, retry_page, returned_page
 from .app._list import apps_page
 from .app._page import app_page

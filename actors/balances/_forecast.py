@@ -5,12 +5,12 @@ from typing import NamedTuple
 
 from ... import rules
 from ...bcdb import Filter, Reader
+from ...common.words import DAY
 from ...rules import Case
 from ...rules.lifecycle._renewing import LEAD_TIME, PERIOD, get_agreed_end, list_last_ends, with_request
 from ...rules.money._bills import ACCEPTED_AS_PREPAID
 from ...rules.money._draws import BalanceKey
 from ...rules.money._shares import list_farm_prices
-from ...words import DAY
 from ..claims._acceptances import find_acceptance, rules_for
 from ..runtime._context import Context
 from ..runtime._successors import find_successor_id

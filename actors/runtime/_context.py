@@ -9,9 +9,9 @@ from typing import Any, Protocol, TypeVar, cast
 from msgspec.structs import replace
 
 from ...bcdb import Store, Timekeeper
+from ...common.released import warn, with_released
 from ...errors import NotFound, WorkloadManagerError
 from ...models.documents import Farm, Node, User
-from ...released import warn, with_released
 from ...rules import AcceptRule, Availability, Hardware, KnownEntries, Settings, Tariff, node_key
 from ...schema import Registry
 from ._access import OWN_NAMESPACE

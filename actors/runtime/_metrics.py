@@ -8,8 +8,8 @@ from time import monotonic
 from typing import NamedTuple
 
 from ...bcdb import Histogram, Store
+from ...common.words import DAY
 from ...rules import OFFLINE_AFTER
-from ...words import DAY
 
 SLOW_CALL = 1.0
 """The log has a warning for each call that takes more seconds than this."""

@@ -12,8 +12,8 @@ from time import monotonic
 
 import msgspec
 
+from ...common.greenlets import check_patch, halt_if_forked
 from ...errors import InputError, WorkloadManagerError
-from ...greenlets import check_patch, halt_if_forked
 from ._access import Request
 from ._actor import Postponed
 from ._context import Context

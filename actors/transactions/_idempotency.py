@@ -7,9 +7,9 @@ from itertools import islice
 import msgspec
 
 from ...bcdb import Reader, Transaction
+from ...common.words import DAY
 from ...errors import Conflict, InputError
 from ...rules import Reservation
-from ...words import DAY
 from ..runtime._access import Caller
 from ..runtime._context import Context
 from ._submission import Submission

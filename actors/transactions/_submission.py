@@ -9,8 +9,8 @@ from typing import Any, NamedTuple, cast
 import msgspec
 
 from ... import rules
+from ...common.request_limits import MAX_ENTRIES, check_arguments
 from ...errors import InputError, Problem
-from ...request_limits import MAX_ENTRIES, check_arguments
 from ...rules import Data, Extras, KnownEntries, Reservation, Settings
 from ...schema import Registry, Schema, brief
 from ..runtime._context import Context

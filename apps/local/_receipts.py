@@ -10,13 +10,13 @@ from typing import NamedTuple
 
 import msgspec
 
+from ...common.private_files import replace_private_file
+from ...common.text_files import unescape_semicolons
 from ...errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError, in_words
 from ...models.calls import CallMethods
 from ...models.replies import BalanceList
-from ...private_files import replace_private_file
 from ...rules.money._deposits import Deposit, read_deposit
 from ...rules.money._draws import BalanceKey
-from ...text_files import unescape_semicolons
 from .._balances import StatementLine, ask_for_balances
 
 

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from ... import drafts, rules
-from ...amounts import truth_in
+from ...common.amounts import truth_in
 from ...errors import InputError, printable
 from ...signing import Key
 from ._stored_logins import normalize_registry, stored_login

@@ -9,8 +9,8 @@ from pathlib import Path, PurePosixPath
 from time import monotonic
 from typing import NamedTuple
 
+from ...common.words import format_bytes
 from ...errors import Unavailable
-from ...words import format_bytes
 from ._docker import open_archive
 from ._tar_streams import iter_members
 

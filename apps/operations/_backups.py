@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from ... import drafts, rules
-from ...amounts import size_in
+from ...common.amounts import size_in
 from ...drafts.backups._app_names import AppKey, AppName
 from ...errors import Conflict, InputError
 from ...models.replies import ReservationWithStatus

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Self
 
 from ... import drafts, rules
+from ...common.words import DAY
 from ...models.replies import ReservationWithStatus
-from ...words import DAY
 from .._app import App, is_live, list_hosts, list_own_gwids
 from .._balance_checks import MAX_DAYS, count_covered_days
 from .._context import Context

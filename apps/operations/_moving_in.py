@@ -14,6 +14,7 @@ from time import monotonic
 
 from ... import drafts, rules
 from ...client import ssh_protocol
+from ...common.words import format_bytes
 from ...drafts.revisions._stopping import start_with_data
 from ...errors import Conflict, WorkloadManagerError, printable
 from ...models.documents import Reservation
@@ -21,7 +22,6 @@ from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
 from ...rules.hosting._data_layout import LOGS_FEATURE
 from ...rules.hosting._signed_text import read_awaits_data
-from ...words import format_bytes
 from .._app import App, has_cosigners, list_hosts, list_own_gwids
 from .._context import Context, refuse_stale_plan
 from .._errors import SignaturesNeeded

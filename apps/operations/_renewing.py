@@ -1,12 +1,12 @@
 """Turns the renewals of an app on and off, and passes them to its successor."""
 
 from ... import rules
-from ...amounts import moment_in
+from ...common.amounts import moment_in
+from ...common.words import date, is_in
 from ...errors import Conflict, InputError, PermissionDenied, printable
 from ...models.replies import ReservationWithStatus, Status
 from ...rules.lifecycle._renewing import FOREVER, PERIOD
 from ...rules.status._labels import AppLabel
-from ...words import date, is_in
 from .._app import App, is_live, read_app
 from .._context import Context
 from .._plans import Plan, attach_steps

@@ -12,8 +12,8 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.pq import TransactionStatus
 from psycopg_pool import ConnectionPool
 
+from ...common.greenlets import halt_if_forked, run_shielded
 from ...errors import InputError, Unavailable
-from ...greenlets import halt_if_forked, run_shielded
 from ..tables._records import T
 
 Row = tuple[Any, ...]

@@ -5,8 +5,8 @@ import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import cycle, islice
 
+from ...common.released import with_released
 from ...errors import InputError, Internal
-from ...released import with_released
 from . import _keys as keys
 from ._mailbox import Mailbox
 from ._recent import Appended, Changed, appended_since, changed_since

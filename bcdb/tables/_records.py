@@ -8,8 +8,8 @@ from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
+from ...common.released import with_released
 from ...errors import InputError, Internal
-from ...released import with_released
 
 T = TypeVar("T")
 

@@ -16,8 +16,8 @@ from time import monotonic, perf_counter
 from typing import Any, Generic
 from weakref import WeakSet
 
+from ...common.greenlets import halt_if_forked
 from ...errors import Overloaded, Unavailable
-from ...greenlets import halt_if_forked
 from ._records import Expected, T, WriterFigures
 from ._transaction import Transaction
 from ._view import CLOSED

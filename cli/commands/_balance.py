@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 from typer import Argument, Option
 
+from ...common.words import as_sentence, count
 from ...errors import NotFound, Unavailable
-from ...words import as_sentence, count
 from .._command import REFUSED, Signer, command, naming_option
 from .._files import read_text
 from .._lazy import apps, drafts

@@ -6,11 +6,11 @@ from typing import NamedTuple
 from ... import client, drafts
 from ...address import parse_address, server_beside
 from ...client import invitations
+from ...common.words import date
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable, printable
 from ...models.documents import FarmEntry
 from ...models.replies import InvitedUser
 from ...signing import Key
-from ...words import date
 from .._command import naming_option
 from .._connecting import CONNECT_TIMEOUT
 from .._session import Session

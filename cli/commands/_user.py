@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Annotated, Literal, TypedDict
 
 from typer import Argument, Option
 
+from ...common.words import date
 from ...errors import Conflict, InputError, NotFound, PermissionDenied
-from ...words import date
 from .._command import NoPassphrase, command
 from .._entries import refuse_nothing
 from .._lazy import address, drafts, signing

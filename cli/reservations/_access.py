@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
+from ...common.private_files import read_private
 from ...errors import InputError, WorkloadManagerError, printable
-from ...private_files import read_private
 from .._files import open_output, refuse_existing
 from .._lazy import client, rules
 from .._session import Session

@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 import typer
 from typer import Option
 
-from ...amounts import moment_in, money_in
+from ...common.amounts import moment_in, money_in
+from ...common.words import DAY, as_sentence, date
 from ...errors import Conflict, InputError, WorkloadManagerError, printable
-from ...words import DAY, as_sentence, date
 from .._lazy import rules
 from .._session import Session
 from .._text import time_text

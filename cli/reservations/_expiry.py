@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...words import date, span
+from ...common.words import date, span
 from .._lazy import apps
 from .._session import Session
 from .._text import Style

@@ -13,8 +13,8 @@ from decimal import Decimal
 from shlex import quote
 from typing import TYPE_CHECKING
 
+from ...common.words import span
 from ...errors import InputError, WorkloadManagerError
-from ...words import span
 from .._lazy import rules
 from .._session import Session
 from .._text import NOT_SET, Column, minute, table

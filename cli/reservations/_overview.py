@@ -6,8 +6,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from ...common.words import is_in
 from ...errors import printable
-from ...words import is_in
 from .._lazy import apps, rules
 from .._session import Session
 from .._text import NOT_SET, RESERVATION_COLUMNS, Column, minute, status_of, table

@@ -7,8 +7,8 @@ from contextlib import suppress
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
+from ...common.words import count
 from ...errors import WorkloadManagerError
-from ...words import count
 from .._lazy import rules
 from .._session import Session
 from .._text import Column, indented_rows, table

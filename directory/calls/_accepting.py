@@ -136,7 +136,7 @@ class FarmsAccept(EntryCall):
 
     def _read_credit(self, farm_id: int, text: str) -> str:
         """Return a limit of credit as it is stored."""
-        from ...amounts import amount_in  # slow to load
+        from ...common.amounts import amount_in  # slow to load
 
         if text.strip().lower() in ("none", "no", "unlimited"):
             return ""

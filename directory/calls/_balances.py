@@ -24,10 +24,10 @@ from ...actors import (
     spend_deposit,
 )
 from ...bcdb import Filter, Reader, Transaction
+from ...common.words import count, date
 from ...errors import Conflict, InputError, NotFound, PermissionDenied
 from ...rules.money._deposits import Deposit, deposit_bytes, read_deposit, scale_amount
 from ...rules.money._draws import BalanceKey, find_draw_time, list_draws
-from ...words import count, date
 from .._allowance import count_today
 from .._currencies import digits_of
 from .._phonebook import verify_signature

@@ -5,11 +5,11 @@ from shlex import quote
 
 from ...actors import accept_waiting, announce_pause, expire_due, forget_inventory, mark_node_lost, stored_line
 from ...bcdb import Transaction
+from ...common.words import date
 from ...errors import InputError
 from ...models.documents import NodeEntry, PublicInterface
 from ...rules import AVAILABLE, Availability, with_fields
 from ...rules.reservation._terms import Pause
-from ...words import date
 from .._allowance import UNCLAIMED, move_unclaimed
 from .._checks import node_key_problems, refuse, value_problems
 from .._entries import AVAILABILITY, FARMS_LEFT, change_availability, without_unset_values

@@ -11,10 +11,10 @@ import msgspec
 
 from ...actors import Access
 from ...bcdb import Reader, Transaction
+from ...common.words import DAY, date
 from ...errors import Conflict, InputError, PermissionDenied
 from ...models.documents import UserEntry
 from ...rules.reservation._signatures import invitation_bytes
-from ...words import DAY, date
 from .._checks import key_problems, name_problems, refuse
 from .._phonebook import verify_signature
 from ._base import EntryCall

@@ -6,10 +6,10 @@ from json import loads
 
 from ...actors import Access, Caller, Role, check_numbers, expire_due, iter_balances
 from ...bcdb import Change, Transaction
+from ...common.words import count
 from ...errors import Conflict, InputError, PermissionDenied
 from ...models.documents import FarmEntry, UserEntry
 from ...rules import with_fields
-from ...words import count
 from .._allowance import count_today
 from .._entries import Entries
 from .._preferences import PREFERENCES

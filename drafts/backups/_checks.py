@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import PurePosixPath
 
+from ...common.words import date, duration
 from ...errors import Conflict, NotFound, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
@@ -12,7 +13,6 @@ from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, BuildRecord, parse_gwid, 
 from ...rules.hosting._data_layout import LOGS_FEATURE
 from ...rules.hosting._uploads import CODE_VOLUME
 from ...rules.validation._end_warnings import ends_too_early
-from ...words import date, duration
 from ..finishing._images import ImageSettings
 from ..finishing._kept import has_copy, iter_boxes
 from ..finishing._sources import Sources

@@ -6,11 +6,11 @@ from datetime import UTC, datetime
 from itertools import pairwise
 from typing import NamedTuple
 
-from ...amounts import duration_in, moment_in
+from ...common.amounts import duration_in, moment_in
+from ...common.words import DAY, moment
 from ...errors import InputError, NotFound, printable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision, StatusSnapshot
-from ...words import DAY, moment
 from ..revisions._base import Version
 from ._lineage import list_line
 from ._store import list_stores

@@ -4,6 +4,7 @@ import json
 from collections.abc import Iterator
 from dataclasses import replace
 
+from ...common.words import moment, time_left
 from ...models.replies import ReservationWithStatus
 from ...rules import options_of, parse_gwid
 from ...rules.hosting._signed_text import NEEDS_SNAPSHOT, append_field
@@ -11,7 +12,6 @@ from ...rules.reservation._reports import read_backup_report
 from ...rules.status._backups import is_failed_backup
 from ...rules.status._earlier_versions import runs_earlier_version
 from ...rules.status._updates import describe_kept_shares, list_writable_shares, select_versions
-from ...words import moment, time_left
 from ..inputs._types import as_signed
 from ..revisions._propose import Change
 

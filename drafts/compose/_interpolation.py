@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
+from ...common.text_files import unseen_near
 from ...errors import InputError, Problem
 from ...schema import brief
-from ...text_files import unseen_near
 
 SET_VARIABLE = "set it in .env, or export it"
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from ...amounts import truth_in
+from ...common.amounts import truth_in
 from ...errors import InputError
 from ...rules import MAX_ALIAS, name_problem
 from ...schema import brief, near_miss

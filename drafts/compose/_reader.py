@@ -6,10 +6,10 @@ from copy import copy
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...amounts import truth_in
+from ...common.amounts import truth_in
+from ...common.text_files import text_of, unseen_near
 from ...errors import InputError, Problem
 from ...schema import brief, closest
-from ...text_files import text_of, unseen_near
 from ._folder import Folder
 from ._interpolation import SET_VARIABLE, Value, assignments, interpolated, raw_assignments
 from ._keys import Keys

@@ -7,7 +7,7 @@ from fractions import Fraction
 from math import ceil
 from typing import Any
 
-from ...amounts import bytes_in, millicores_in, seconds_in, size_in
+from ...common.amounts import bytes_in, millicores_in, seconds_in, size_in
 from ...errors import InputError
 from ...rules import MAX_GRACE_PERIOD
 from ...schema import brief

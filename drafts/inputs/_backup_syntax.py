@@ -3,9 +3,9 @@
 import math
 from dataclasses import dataclass, field, replace
 
-from ...amounts import duration_in, seconds_in, size_in, truth_in
+from ...common.amounts import duration_in, seconds_in, size_in, truth_in
+from ...common.words import DAY, HOUR
 from ...errors import InputError, printable
-from ...words import DAY, HOUR
 from ._requirements import image_address
 
 _PERIODS = {"hourly": HOUR, "hour": HOUR, "daily": DAY, "day": DAY, "weekly": 7 * DAY, "week": 7 * DAY}

@@ -6,11 +6,11 @@ from ipaddress import ip_address, ip_network
 from itertools import count, islice
 from typing import Any, cast
 
+from ...common.words import DAY
 from ...errors import InputError, NotFound, Problem
 from ...models.documents import Connection, Container, Data, Kubernetes, Network, Volume, Zdb
 from ...models.manager import Manager
 from ...schema import NOT_SET, Registry, near_miss, to_dict
-from ...words import DAY
 from ._lookup import gwid_of
 from ._site_syntax import Publication
 

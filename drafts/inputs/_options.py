@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, TypeAlias
 
-from ...amounts import bytes_in, seconds_in, truth_in
+from ...common.amounts import bytes_in, seconds_in, truth_in
 from ...errors import InputError, Problem
 from ...rules import MAX_FILES_BYTES, File, Healthcheck, RegistryLogin
 from ...schema import brief, near_miss

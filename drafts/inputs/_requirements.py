@@ -5,8 +5,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from ...common.released import with_released
 from ...errors import InputError, printable
-from ...released import with_released
 from ...rules import FLIST_ADDRESS, IMAGE_NAME, Resources
 from ._site_syntax import Publication
 

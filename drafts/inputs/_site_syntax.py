@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 from unicodedata import category, normalize
 
-from ...amounts import truth_in
+from ...common.amounts import truth_in
 from ...errors import InputError, Problem
 from ...rules import MAX_SITES, is_host_name
 from ...schema import brief, near_miss

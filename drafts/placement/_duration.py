@@ -2,9 +2,9 @@
 
 from contextlib import suppress
 
+from ...common.words import DAY
 from ...errors import NotFound
 from ...models.manager import Manager
-from ...words import DAY
 
 DURATION = 30 * DAY
 """The default, except at private farms."""

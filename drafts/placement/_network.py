@@ -19,10 +19,10 @@ from typing import Any, NamedTuple
 
 from nacl.public import PrivateKey
 
+from ...common.released import with_released
 from ...errors import Conflict, InputError
 from ...models.documents import Data, NodeEntry
 from ...models.fields import NetworkFields, PeerFields
-from ...released import with_released
 from ...rules import client_peers, is_endpoint, node_key
 from ...schema import to_dict
 from ...signing import seal

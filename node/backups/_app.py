@@ -14,8 +14,8 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
+from ...common.private_files import replace_private_file, sync
 from ...errors import Unavailable
-from ...private_files import replace_private_file, sync
 from ...rules import (
     BackupReport,
     Case,

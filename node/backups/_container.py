@@ -8,7 +8,7 @@ from pathlib import Path, PurePosixPath
 
 import msgspec
 
-from ...private_files import replace_private_file
+from ...common.private_files import replace_private_file
 from ...rules import MANIFEST_PATH, Manifest, WorkloadOptions, unseal_options
 from ..containers._commands import end_program, remove_container
 from ..containers._idle import PAUSE

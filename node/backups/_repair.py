@@ -11,8 +11,8 @@ from pathlib import Path
 
 import msgspec
 
+from ...common.words import DAY, count, date
 from ...rules.reservation._backups import DAMAGED, REPAIRED
-from ...words import DAY, count, date
 from ._app import App
 from ._failures import ResticError
 from ._repository import Id, check_part, update_list

@@ -4,8 +4,8 @@ import math
 import time
 from dataclasses import dataclass
 
+from ...common.words import DAY
 from ...rules import Backup
-from ...words import DAY
 from ..system._tasks import Task
 from ..system._workload import LocalWorkload
 from ._app import App

@@ -10,9 +10,9 @@ from contextlib import suppress
 import msgspec
 
 from ...client import InProgress
+from ...common.words import HOUR
 from ...rules import Snapshot
 from ...rules.status._updates import UpdateReport, WayBack, list_writable_shares
-from ...words import HOUR
 from ..system._exits import load_runs
 from ..system._migrations import identify_program, load_migrations
 from ..system._tasks import Task

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import msgspec
 
-from ...private_files import replace_private_file
+from ...common.private_files import replace_private_file
 from ...rules import Move, Place, list_moves, merge_layouts
 from ...rules.hosting._data_layout import locate
 from ..system._process import run

@@ -14,8 +14,8 @@ from typing import Literal
 
 import msgspec
 
+from ...common.words import count_seconds
 from ...rules import Healthcheck
-from ...words import count_seconds
 from ..system._exec_processes import ExecTimer, kill_marked
 from ..system._podman import Podman
 from ..system._proc import NO_MAIN_THREAD, find_proc_folder, lacks_main_thread

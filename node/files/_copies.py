@@ -12,8 +12,8 @@ from pathlib import Path
 
 import msgspec
 
+from ...common.private_files import replace_private_file
 from ...errors import Conflict
-from ...private_files import replace_private_file
 from ...rules import WorkloadOptions, find_mountpoint
 from ..containers._arguments import name_copy, normal_path, read_only_mounts
 from ..containers._volume_populate import open_folder

@@ -14,7 +14,7 @@ from typing import Literal
 
 import msgspec
 
-from ...private_files import replace_private_file
+from ...common.private_files import replace_private_file
 from ...rules import find_mountpoint
 from ..containers._arguments import list_single_files, normal_path
 from ..containers._volume_anonymous import path_of, unmounted_volumes

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from ...private_files import sync
+from ...common.private_files import sync
 from ...rules.hosting._data_layout import LOG_NOTE, SINGLE_FILE, LogNote
 from ..containers._volume_populate import lock_volume, open_folder, path_to
 from ..system._disks import bypass_mount

@@ -12,8 +12,8 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
+from ...common.private_files import replace_private_file
 from ...errors import InputError, printable
-from ...private_files import replace_private_file
 from ...rules import WorkloadOptions
 from ...rules.validation._folders import describe_danger
 from ..containers._arguments import normal_path

@@ -16,8 +16,8 @@ from typing import NamedTuple
 
 import msgspec
 
+from ...common.private_files import replace_private_file
 from ...errors import Unavailable
-from ...private_files import replace_private_file
 from ..system._loop_disks import make_traversable
 from ..system._process import run, short_hash
 from ._caddy_log import CaddyLog

@@ -9,8 +9,8 @@ from typing import Literal
 import msgspec
 from msgspec.structs import replace
 
+from ...common.private_files import replace_private_file
 from ...errors import Unavailable
-from ...private_files import replace_private_file
 from ...rules import Route, is_below
 from ..system._loop_disks import make_traversable
 from ..system._workload import LocalWorkload

@@ -7,7 +7,7 @@ from operator import attrgetter
 from pathlib import Path
 from typing import NamedTuple
 
-from ...private_files import replace_private_file
+from ...common.private_files import replace_private_file
 
 _FILE = "usage"
 _ROW = struct.Struct("<qqi")

@@ -7,8 +7,8 @@ import json
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from ...common.words import DAY
 from ...rules.hosting._traffic import TRAFFIC_DAYS
-from ...words import DAY
 from ..system._process import enter_netns, run
 
 MAX_FLOWS = 4096  # in each set; the agent empties them each minute

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from ...private_files import replace_private_file
+from ...common.private_files import replace_private_file
 from ..network._namespace import Namespace
 from ..system._workload import LocalWorkload
 

@@ -6,7 +6,7 @@ from shutil import which
 
 import msgspec
 
-from ...private_files import replace_private_file
+from ...common.private_files import replace_private_file
 from .._options import Options
 from ..firewalls._listeners import find_listeners
 from ..network._firewall import Firewall

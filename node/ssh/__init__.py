@@ -14,7 +14,7 @@ imports asyncssh.
 
 from typing import TYPE_CHECKING
 
-from ...lazy_names import import_on_use
+from ...common.lazy_names import import_on_use
 
 if TYPE_CHECKING:
     from ._inside import Inside

@@ -8,8 +8,8 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
+from ...common.private_files import replace_private_file
 from ...errors import in_words
-from ...private_files import replace_private_file
 from ...rules.reservation._runs import KILLED, MAX_EXITS, Exit, Runs
 from ._podman import ContainerState
 from ._process import spawn

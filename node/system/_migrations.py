@@ -8,8 +8,8 @@ import logging
 import msgspec
 from msgspec.structs import replace
 
+from ...common.private_files import replace_private_file
 from ...errors import in_words
-from ...private_files import replace_private_file
 from ...rules.status._updates import select_versions
 from ._process import short_hash
 from ._workload import LocalWorkload, Record

@@ -15,8 +15,8 @@ from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 
+from ...common.private_files import sync
 from ...errors import Unavailable
-from ...private_files import sync
 from ._loop_disks import GIB, allocate, grow_mounted, grow_unmounted, mount_after_check, mount_file, unmount
 from ._process import run, spawn
 

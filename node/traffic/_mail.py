@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from ...private_files import replace_private_file
+from ...common.private_files import replace_private_file
 
 _MARKER = "mail-closed-by-default"
 

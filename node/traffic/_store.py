@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
+from ...common.words import DAY
 from ...errors import Unavailable
 from ...rules.hosting._traffic import TRAFFIC_DAYS
-from ...words import DAY
 from ..network._destinations import Flow
 from ..network._namespace import Counters
 from ..trust._store import Origin

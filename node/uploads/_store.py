@@ -19,10 +19,10 @@ from typing import BinaryIO
 
 import msgspec
 
+from ...common.private_files import sync
+from ...common.words import size
 from ...errors import Conflict
-from ...private_files import sync
 from ...rules.hosting._uploads import CODE_VOLUME, ImageManifest
-from ...words import size
 from ..system._pool import MAKE_ROOM
 
 Read = Callable[[int], bytes]

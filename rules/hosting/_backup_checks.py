@@ -7,9 +7,9 @@ import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence
 
+from ...common.words import DAY
 from ...errors import Problem
 from ...schema import brief
-from ...words import DAY
 from ..reservation._backups import BACKUP_FEATURE, DEFAULT_KEEP_DAYS, RECOVERY_FEATURE, SNAPSHOT_ID, VOLUMES_FOLDER
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind

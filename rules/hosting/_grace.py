@@ -2,8 +2,8 @@
 
 from collections.abc import Mapping
 
+from ...common.words import DAY
 from ...models.documents import Data
-from ...words import DAY
 from ..reservation._case import placements_of
 from ..reservation._enums import WorkloadKind
 from ._offers import AVAILABLE, Availability

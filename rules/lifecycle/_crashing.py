@@ -1,6 +1,6 @@
 """Keeps the reports of a crash loop out of the history (``docs/reference/containers.md``, "Exits")."""
 
-from ...words import HOUR
+from ...common.words import HOUR
 from ..reservation._case import Case, Step
 from ..reservation._enums import NextAction, ResultState
 from ..reservation._formats import format_gwid

@@ -5,9 +5,9 @@ from contextlib import suppress
 from functools import cache
 from typing import Any
 
+from ...common.words import moment
 from ...errors import Conflict, InputError, PermissionDenied
 from ...models.documents import Reservation
-from ...words import moment
 from ..money._refunds import list_repayments
 from ..reservation._case import Case, Placement, QueueRow, Step, is_deletion, with_fields
 from ..reservation._enums import NextAction, Purpose

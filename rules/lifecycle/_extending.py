@@ -3,8 +3,8 @@
 The first lines of the docstrings are printed on the page ``docs/reference/states.md``.
 """
 
+from ...common.words import moment
 from ...errors import Conflict
-from ...words import moment
 from ..money._shares import compute_current_shares, has_excess, is_larger
 from ..reservation._case import Case, QueueRow, Step, is_deletion, with_fields
 from ..reservation._enums import Purpose

@@ -6,7 +6,7 @@ These are no events of the table of states. They stand in for events that have h
 from collections.abc import Mapping
 from typing import Any
 
-from ...words import DAY
+from ...common.words import DAY
 from ..reservation._case import ANSWER_TIME, Case, QueueRow, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum

@@ -5,7 +5,7 @@ The first lines of the docstrings of conditions and effects are printed on the p
 
 from collections.abc import Callable
 
-from ...words import DAY, HOUR
+from ...common.words import DAY, HOUR
 from ..money._shares import is_larger
 from ..reservation._case import Case, Proposal, Step, with_fields
 from ..reservation._enums import NextAction, Purpose

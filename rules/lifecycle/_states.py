@@ -10,8 +10,8 @@ from typing import Any, TypeAlias, cast
 
 import msgspec
 
+from ...common.released import with_released
 from ...errors import Conflict, PermissionDenied
-from ...released import with_released
 from ..reservation._case import Case, Placement, Step, with_fields
 from ..reservation._enums import CATEGORY_OF, NextAction, Purpose, ResultState, WorkloadKind
 from ..reservation._formats import format_gwid

@@ -5,8 +5,8 @@ The first lines of the docstrings are printed on the page ``docs/reference/state
 
 from collections.abc import Mapping
 
+from ...common.words import date
 from ...errors import Conflict, PermissionDenied
-from ...words import date
 from ..hosting._grace import GRACE_FEATURE
 from ..hosting._offers import AVAILABLE, Availability
 from ..reservation._case import Case, Step, with_fields

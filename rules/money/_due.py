@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping
 from decimal import Decimal
 
-from ...words import DAY
+from ...common.words import DAY
 from ..reservation._case import Case, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._partial_ends import has_only_gateways_left, list_lapsed_gateways

@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 import msgspec
 
+from ...common.words import count
 from ...models.replies import StatusRefund
-from ...words import count
 from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum

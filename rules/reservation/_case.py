@@ -5,9 +5,9 @@ from typing import Any, NamedTuple, Self, TypeVar, cast
 
 import msgspec
 
+from ...common.released import with_released
 from ...errors import PermissionDenied
 from ...models.documents import Container, Data, Kubernetes, Network, Reservation, Result, Volume, Zdb
-from ...released import with_released
 from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
 from ._options import Options, WorkloadOptions, is_suspension

@@ -9,9 +9,9 @@ from typing import NamedTuple, TypeAlias
 
 import msgspec
 
+from ...common.request_limits import MAX_TEXT_LENGTH
 from ...errors import InputError, Problem
 from ...models.documents import Container
-from ...request_limits import MAX_TEXT_LENGTH
 from ...schema import NOT_SET, brief
 
 Address: TypeAlias = IPv4Address | IPv6Address

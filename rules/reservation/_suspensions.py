@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from ...words import DAY, date
+from ...common.words import DAY, date
 from ._case import Case
 from ._enums import WorkloadKind
 from ._terms import Suspension

@@ -2,8 +2,8 @@
 
 import msgspec
 
+from ...common.words import time_left
 from ...models.replies import StatusBackup, StatusWorkload
-from ...words import time_left
 from ..lifecycle._backing_up import is_backup_overdue
 from ..reservation._backups import BackupRecord, EarlierRepository, Snapshot
 from ..reservation._case import Case, with_fields

@@ -3,9 +3,9 @@
 import signal
 from typing import NamedTuple
 
+from ...common.words import size
 from ...models.documents import Result
 from ...models.replies import StatusWorkload
-from ...words import size
 from ..reservation._runs import KILLED, Exit, read_runs
 from ._workloads import WorkloadStatus
 

@@ -7,9 +7,9 @@ from typing import Literal
 
 import msgspec
 
+from ...common.words import size
 from ...errors import printable
 from ...models import replies
-from ...words import size
 
 MAX_POOL_APPS = 100
 """The apps that a report lists."""

@@ -1,6 +1,6 @@
 """What commands and pages say about renewals."""
 
-from ...words import DAY, date
+from ...common.words import DAY, date
 from ..lifecycle._renewing import FOREVER, LEAD_TIME, PERIOD
 
 

@@ -6,11 +6,11 @@ from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
+from ...common.words import moment, time_left
 from ...errors import printable
 from ...models.documents import Result
 from ...models.replies import StatusWorkload
 from ...schema import brief
-from ...words import moment, time_left
 from ..reservation._formats import parse_gwid
 from ..reservation._options import WorkloadOptions
 from ._phases import tells_of_failed_health_check

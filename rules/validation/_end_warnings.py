@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from ...words import DAY
+from ...common.words import DAY
 from ..lifecycle._renewing import (
     FOREVER,
     compute_last_end,

@@ -3,9 +3,9 @@
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
 
+from ...common.words import moment
 from ...errors import printable
 from ...schema import brief
-from ...words import moment
 from ..hosting._data_copies import list_folders_without_volume, list_written_without_volume
 from ..hosting._offers import AVAILABLE, Availability
 from ..lifecycle._backing_up import describe_long_pause

@@ -7,9 +7,9 @@ from typing import NoReturn
 
 from ...actors import Role, needs_admission
 from ...bcdb import next_origin, origin_name
+from ...common.words import DAY
 from ...errors import InputError, PermissionDenied, WorkloadManagerError
 from ...schema import brief
-from ...words import DAY
 from .._grants import Grant
 from .._state import MAX_NAME_LENGTH, Route
 from ._own_calls import OWN_CALLS

@@ -11,8 +11,8 @@ from typing import Any
 
 import msgspec
 
+from ...common.request_limits import check_json, check_msgpack, estimate_memory
 from ...errors import InputError, Problem, WorkloadManagerError
-from ...request_limits import check_json, check_msgpack, estimate_memory
 from ...schema import Schema, brief, shown
 from .._large_requests import LARGE
 from .._options import Limits

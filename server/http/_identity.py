@@ -11,8 +11,8 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from ...actors import Caller, Role
 from ...address import Address, is_loopback
+from ...common.request_limits import check_arguments
 from ...errors import InputError, PermissionDenied
-from ...request_limits import check_arguments
 from ...schema import brief
 from .._access import SESSION_LIFETIME
 from .._grants import Grant

@@ -15,8 +15,8 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from ...actors import Caller, Role
+from ...common.request_limits import check_json
 from ...errors import InputError, Problem, WorkloadManagerError
-from ...request_limits import check_json
 from ...schema import Schema, brief, near_miss
 from ...web import NameRoute
 from .._access import TooManyRequests

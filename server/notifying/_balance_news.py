@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Mapping
 
 from ...actors import BALANCES, Balance, Context, Receipt, forecast_balance, iter_balances, list_receipts
+from ...common.words import DAY, date
 from ...directory import Preferences
 from ...schema import brief
-from ...words import DAY, date
 from ._delivery import Topic
 from ._messages import Part
 from ._money_lines import describe_top_up

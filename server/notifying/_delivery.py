@@ -8,8 +8,8 @@ from zlib import crc32
 import msgspec
 
 from ...bcdb import Key, Reader, Transaction
+from ...common.words import DAY, HOUR
 from ...directory import Preferences, normal_form
-from ...words import DAY, HOUR
 
 # Collections.
 _DELIVERIES = "notification_sent"

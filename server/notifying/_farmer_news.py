@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from urllib.parse import quote
 
 from ...actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, payments_for, read_successor_id
+from ...common.words import count, date
 from ...rules import AVAILABLE, Case, NextAction, is_free
 from ...rules.lifecycle._expiring import ends_gateway_first
 from ...rules.lifecycle._renewing import explain_obstacle
@@ -12,7 +13,6 @@ from ...rules.reservation._suspensions import find_retirement, is_wholly_suspend
 from ...rules.status._node_warnings import NODE_WARNINGS
 from ...rules.status._pools import name_largest
 from ...schema import brief
-from ...words import count, date
 from ._delivery import News
 from ._messages import Part, add_export, describe_end
 from ._money_lines import describe_credit

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from ...actors import Context
 from ...bcdb import Transaction
+from ...common.words import DAY, date
 from ...directory import Preferences
 from ...rules import Case, NextAction, WorkloadKind, WorkloadStatus, statuses_of
 from ...rules.reservation._reports import is_interim
@@ -19,7 +20,6 @@ from ...rules.status._exits import advise_on_exit, explain_exit
 from ...rules.status._phases import quote_safely
 from ...rules.status._updates import advise_on_updates
 from ...rules.status._workloads import refine_status
-from ...words import DAY, date
 from ._delivery import Incident, News, put_delivery, read_deliveries
 from ._messages import Part
 

@@ -8,10 +8,10 @@ from msgspec.structs import replace
 
 from ...actors import SUSPENDED, Context
 from ...bcdb import Filter, Reader, Record, Transaction
+from ...common.words import HOUR
 from ...directory import Preferences
 from ...rules import SIGNING, Case, NextAction, get_changes, outcome_of, statuses_of
 from ...web import revisions_in
-from ...words import HOUR
 from ._delivery import News, put_delivery, read_deliveries
 
 RUNS = "runs"

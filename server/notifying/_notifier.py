@@ -24,12 +24,12 @@ from ...actors import (
     read_successor_id,
 )
 from ...bcdb import Transaction, read_restored_id, record_attempt
+from ...common.words import DAY, HOUR
 from ...directory import PREFERENCES, Preferences, preferences_in
 from ...errors import WorkloadManagerError
 from ...rules import Case, NextAction, reverted, tasks_of
 from ...rules.status._node_warnings import NODE_WARNINGS
 from ...web import TASK_LABELS
-from ...words import DAY, HOUR
 from .._apprise import send
 from .._options import Http
 from ._balance_news import BalanceTopics, iter_balance_parts

@@ -7,7 +7,7 @@ import sys
 import certifi
 import pytest
 
-from workloadmanager.root_certificates import find_fallback_file
+from workloadmanager.common.root_certificates import find_fallback_file
 
 RASPBERRY_PI = """
 import contextlib, mmap, sys, workloadmanager

@@ -8,7 +8,7 @@ from support.steps.mailed_payments import grid, mail, notify
 from support.steps.renewals import renew, trust
 
 from workloadmanager.bcdb import mark_restored
-from workloadmanager.words import date
+from workloadmanager.common.words import date
 
 __all__ = ["grid", "mail", "notify"]
 

@@ -5,7 +5,7 @@ Each is a function, as together they would take gigabytes.
 
 from functools import partial
 
-from workloadmanager.request_limits import MAX_DEPTH, MAX_ENTRIES, MAX_TEXT_LENGTH
+from workloadmanager.common.request_limits import MAX_DEPTH, MAX_ENTRIES, MAX_TEXT_LENGTH
 
 REQUEST_BYTES = 4 * 2**20 - 2**14  # with room for the other fields
 DOCUMENT_BYTES = 480_000  # a reservation has its text twice

@@ -9,9 +9,9 @@ from costs.calls import with_value
 from costs.capped import ROLES, Sent
 from costs.extremes import REQUEST_BYTES, TEXTS, list_texts, make_text
 
+from workloadmanager.common.request_limits import MAX_ENTRIES, MAX_TEXT_LENGTH
 from workloadmanager.drafts.compose import _keys
 from workloadmanager.drafts.compose._tree import MAX_FILE_SIZE
-from workloadmanager.request_limits import MAX_ENTRIES, MAX_TEXT_LENGTH
 from workloadmanager.web import dashboard_routes
 from workloadmanager.web.order._image import ImageForm
 

@@ -19,7 +19,7 @@ from support.machines.repositories import LOGIN, RestServer, install_restic, pus
 from support.waiting import until
 
 from workloadmanager import drafts
-from workloadmanager.words import DAY
+from workloadmanager.common.words import DAY
 
 ROWS = "/data/rows"
 """The ``VOLUME`` of the writer's image."""

@@ -4,7 +4,7 @@ import yaml
 from data.customer import PATIENCE, ROWS, SIGNED, Customer
 
 from workloadmanager import drafts
-from workloadmanager.words import DAY
+from workloadmanager.common.words import DAY
 
 IMAGE = "docker://docker.io/example/writer:1"
 

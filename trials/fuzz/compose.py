@@ -5,10 +5,10 @@ An input is the Compose file; after a zero byte follows ``.env``, and after a se
 
 import json
 
+from workloadmanager.common.text_files import text_of
 from workloadmanager.drafts import folder_of, is_compose, read_compose
 from workloadmanager.drafts.compose import read_project_spec
 from workloadmanager.errors import InputError, WorkloadManagerError
-from workloadmanager.text_files import text_of
 
 from .outcome import attempt
 

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import tomlkit
 
+from workloadmanager.common.text_files import text_of
 from workloadmanager.errors import SchemaError, WorkloadManagerError
 from workloadmanager.host import TomlFile, read_manifest
 from workloadmanager.host._manifest import MANIFEST
-from workloadmanager.text_files import text_of
 
 from .outcome import attempt
 

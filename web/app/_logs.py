@@ -7,10 +7,10 @@ from ... import rules
 from ...actors import Role, read_successor_id
 from ...address import is_loopback
 from ...bcdb import Filter
+from ...common.words import DAY
 from ...rules import Case, Data, NextAction, WorkloadStatus
 from ...rules.hosting._grants import LIVE_FEATURE
 from ...rules.money._due import is_private
-from ...words import DAY
 from ..page._parts import Item
 from ..page._site import PageData, PageRequest
 from ..page._state import FAILED, LATE, RUNNING

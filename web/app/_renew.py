@@ -5,11 +5,11 @@ from datetime import UTC, datetime
 
 from ... import apps, rules
 from ...actors import Role, explain_needs
+from ...common.words import as_sentence, date
 from ...errors import InputError
 from ...rules import Case, NextAction, Purpose
 from ...rules.lifecycle import _renewing as renewing
 from ...rules.status._renewals import describe_consent, describe_renewals
-from ...words import as_sentence, date
 from ..page._money import monthly_price
 from ..page._sign_summary import heading, keep_in_mind, signing, summary_of
 from ..page._site import PageData, PageRequest

@@ -4,9 +4,9 @@ from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 
 from ... import apps, rules
+from ...common.words import DAY, date
 from ...errors import Conflict, InputError
 from ...rules import PURPOSE_OF, Answer, Answered, Case, Purpose
-from ...words import DAY, date
 from ..change._review import revision_page
 from ..page._labels import line_of
 from ..page._money import describe_late_confirmation, money_after, monthly_price, payments_in, without_proposal

@@ -3,11 +3,11 @@
 from collections.abc import Iterator
 
 from ... import rules
+from ...common.words import as_sentence, date
 from ...errors import Conflict, InputError, PermissionDenied
 from ...rules import Case, NextAction, Purpose
 from ...rules.lifecycle._events import Resumed, Suspended
 from ...rules.reservation._suspensions import count_suspensions, list_open_suspensions
-from ...words import as_sentence, date
 from ..page._sign_summary import heading, signing, summary_of
 from ..page._site import PageData, PageRequest, Redirect
 

@@ -6,11 +6,11 @@ from starlette.datastructures import QueryParams
 
 from ... import apps, rules
 from ...actors import sees_secrets
+from ...common.words import size
 from ...errors import Conflict, InputError, PermissionDenied, WorkloadManagerError
 from ...rules import BackupStatus, Case, NextAction, Snapshot
 from ...rules.reservation._suspensions import is_wholly_suspended
 from ...rules.status._updates import find_way_back
-from ...words import size
 from ..change._page import about, changeable, make_planner, may_change
 from ..change._review import own_review
 from ..page._labels import sentence_of

@@ -11,9 +11,9 @@ from urllib.parse import urlencode
 from starlette.datastructures import QueryParams
 
 from ... import apps, drafts, rules
+from ...common.words import DAY, HOUR, count_seconds, span
 from ...drafts import Backups, BackupStore, Credentials, Destination, Repository
 from ...errors import Conflict, InputError
-from ...words import DAY, HOUR, count_seconds, span
 from ..change._page import about, changeable
 from ..change._review import own_review
 from ..page._labels import in_backup_words, line_of

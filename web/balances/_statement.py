@@ -1,8 +1,8 @@
 """The list of a user's balances, and the entries of one."""
 
 from ... import apps
+from ...common.text_files import csv_of
 from ...errors import NotFound
-from ...text_files import csv_of
 from ..page._farm_access import ask_to_log_in
 from ..page._site import Download, PageData, PageRequest
 

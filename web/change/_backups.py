@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 from ... import rules
+from ...common.words import count_seconds, date
 from ...rules import Case, Proposal, Restore, WorkloadOptions
-from ...words import count_seconds, date
 
 
 def describe_replacement(case: Case, proposal: Proposal) -> str:

@@ -8,10 +8,10 @@ from urllib.parse import quote
 
 from ... import drafts
 from ...actors import revisions_of, sees_secrets
+from ...common.words import as_sentence
 from ...errors import Conflict, NotFound, PermissionDenied, WorkloadManagerError
 from ...models.documents import Data
 from ...rules import MAX_DEVICE_NAME, Case, NextAction
-from ...words import as_sentence
 from ..page._draft_manager import calls_of
 from ..page._site import PageData, PageRequest
 from ._diff import device_names

@@ -10,7 +10,8 @@ from contextlib import contextmanager, suppress
 from starlette.datastructures import QueryParams
 
 from ... import drafts
-from ...amounts import millicores_in
+from ...common.amounts import millicores_in
+from ...common.words import as_sentence
 from ...drafts import Edit, Edits, Entry, Publication, RevisionBase
 from ...drafts.compose._project import VOLUME_SIZE
 from ...drafts.placement._nodes import list_pools
@@ -18,7 +19,6 @@ from ...errors import InputError, Problem, WorkloadManagerError
 from ...models.fields import MountFields
 from ...models.manager import Manager
 from ...rules import container_resources
-from ...words import as_sentence
 from ..order._form import read_folder, size_of
 from ..page._labels import as_typed
 

@@ -6,11 +6,11 @@ from starlette.datastructures import QueryParams
 
 from ... import apps, drafts, rules
 from ...actors import Role
+from ...common.words import as_sentence
 from ...drafts import RevisionBase
 from ...errors import Conflict, PermissionDenied, WorkloadManagerError
 from ...models.manager import Manager
 from ...rules import NextAction
-from ...words import as_sentence
 from ..page._draft_manager import calls_of
 from ..page._labels import title_of
 from ..page._site import PageData, PageRequest

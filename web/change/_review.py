@@ -8,11 +8,11 @@ from markupsafe import Markup
 
 from ... import apps, drafts, rules
 from ...actors import sees_secrets
+from ...common.words import date, span
 from ...drafts.backups._ways_back import iter_way_back_remarks
 from ...errors import Conflict, WorkloadManagerError
 from ...rules import Answer, Case, Growth, NextAction, PaymentState, Proposal, Purpose, Resources, RevisionAnswered
 from ...rules.money._due import is_private
-from ...words import date, span
 from ..page._draft_manager import calls_of
 from ..page._labels import line_of, title_of
 from ..page._location import warn_of_relays

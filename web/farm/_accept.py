@@ -3,13 +3,13 @@
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from ...amounts import duration_in, millicores_in, number_in, size_in
+from ...common.amounts import duration_in, millicores_in, number_in, size_in
+from ...common.words import DAY, EVERYBODY, NOBODY, as_sentence, count, size, span
 from ...drafts import user_of
 from ...errors import InputError, NotFound
 from ...models.replies import FarmTerms
 from ...rules import cores_of
 from ...schema import NOT_SET
-from ...words import DAY, EVERYBODY, NOBODY, as_sentence, count, size, span
 from ..page._draft_manager import calls_of
 from ..page._farm_access import own_farm
 from ..page._labels import sentence_of

@@ -6,12 +6,12 @@ from contextlib import suppress
 from decimal import Decimal
 from typing import TypedDict
 
-from ...amounts import amount_in, currency_in, parse_grace
+from ...common.amounts import amount_in, currency_in, parse_grace
+from ...common.words import DAY, span
 from ...directory import MAX_TEXT_LENGTH, MODEL_CURRENCIES, FarmEntry, digits_of
 from ...errors import Conflict, InputError
 from ...rules import DEFAULT_GRACE, MAX_GRACE, Resources, Tariff, prices_of
 from ...schema import to_dict
-from ...words import DAY, span
 from ..page._farm_access import own_farm, town_of, unit_price
 from ..page._labels import sentence_of
 from ..page._site import PageData, PageRequest, Redirect

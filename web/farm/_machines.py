@@ -1,10 +1,10 @@
 """A farmer's nodes: the state of each, and the pages that approve, pause and remove one."""
 
-from ...amounts import deadline_in
+from ...common.amounts import deadline_in
+from ...common.words import as_sentence, span
 from ...directory import NodeCapacity
 from ...errors import Conflict, InputError
 from ...models.documents import NodeEntry
-from ...words import as_sentence, span
 from ..page._farm_access import ask_to_manage
 from ..page._pools import list_pool_meters
 from ..page._site import PageData, PageRequest, Redirect, node_path

@@ -3,9 +3,9 @@
 from shlex import quote
 
 from ...address import parse_address, server_beside
+from ...common.extras import GLOBAL_PIPX
 from ...directory import FarmEntry, same_name
 from ...errors import NotFound, PermissionDenied
-from ...extras import GLOBAL_PIPX
 from ..page._farm_access import ask_to_log_in, farms_of_farmer, own_farm
 from ..page._site import PageData, PageRequest
 from ._form import FarmForm

@@ -9,10 +9,10 @@ from typing import Any
 
 from ...actors import reading_ledger
 from ...bcdb import Filter
+from ...common.text_files import csv_of
 from ...directory import Earnings, FarmEntry, NodeCapacity, capacity_of_nodes
 from ...models.replies import EarningsMonth, FarmTerms
 from ...rules import NextAction
-from ...text_files import csv_of
 from ..app._payments import payment_data
 from ..page._farm_access import ask_to_log_in, farms_of_farmer, own_farm, unit_price
 from ..page._labels import line_of

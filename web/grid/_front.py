@@ -6,11 +6,11 @@ from threading import Lock
 from typing import NamedTuple
 
 from ...actors import Context, Role
+from ...common.words import DAY
 from ...directory import Directory, NodeCapacity, Phonebook, capacity_of_nodes
 from ...drafts.placement._gateways import GatewayRank
 from ...drafts.placement._network import is_behind_nat
 from ...rules import KnownEntries, Price, Resources, Tariff, prices_of
-from ...words import DAY
 from ..app._list import start_of
 from ..page._farm_access import town_of, unit_price
 from ..page._labels import one_line

@@ -4,11 +4,11 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 
 from ...bcdb import Filter
+from ...common.words import count, size, span
 from ...directory import NodeCapacity, capacity_of_nodes, total_capacity
 from ...rules.hosting._traffic import describe_traffic
 from ...rules.status._node_warnings import NODE_WARNINGS, list_warnings
 from ...rules.status._pools import label_app
-from ...words import count, size, span
 from ..farm._machines import liveness_of
 from ..page._farm_access import manages
 from ..page._pools import list_pool_meters

@@ -3,10 +3,10 @@
 from starlette.datastructures import QueryParams
 
 from ...actors import Caller, Request, Role
+from ...common.words import as_sentence
 from ...directory import KINDS
 from ...errors import InputError, PermissionDenied, WorkloadManagerError
 from ...models.manager import CallProxy
-from ...words import as_sentence
 from ..page._site import PageData, PageRequest, Redirect, Site, is_number
 
 

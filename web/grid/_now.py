@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 from ...actors import Happened
 from ...bcdb import Filter
+from ...common.words import DAY, HOUR, count, span
 from ...models.replies import AttentionActor
 from ...rules import PURPOSE_OF, SIGNING, Case, NextAction, is_free
 from ...rules.lifecycle._renewing import compute_renewal_time
-from ...words import DAY, HOUR, count, span
 from ..page._history import Line, lines_of
 from ..page._labels import ACTS, line_of, noun_of, one_line
 from ..page._parts import first_failure, items_of

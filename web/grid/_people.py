@@ -4,12 +4,12 @@ from collections import defaultdict
 from itertools import islice
 
 from ...bcdb import Filter
+from ...common.words import count, span
 from ...directory import capacity_of_nodes
 from ...errors import NotFound
 from ...models.replies import AttentionActor
 from ...rules import OPEN, PURPOSE_OF
 from ...schema import brief
-from ...words import count, span
 from ..page._farm_access import farms_of_farmer
 from ..page._labels import isolated
 from ..page._site import NO_LIMIT, PageData, PageRequest, Redirect

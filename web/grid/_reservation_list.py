@@ -8,9 +8,9 @@ from urllib.parse import quote
 
 from ... import rules
 from ...bcdb import Filter
+from ...common.words import count, span
 from ...errors import InputError, NotFound
 from ...rules import SIGNING, Case, NextAction, Purpose
-from ...words import count, span
 from ..page._labels import STATES, kinds_of, title_of
 from ..page._money import state_word
 from ..page._site import PageData, PageRequest, Redirect

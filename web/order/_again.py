@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import msgspec
 from starlette.datastructures import QueryParams
 
+from ...common.words import DAY, HOUR
 from ...drafts import Spec, WorkloadSpec
 from ...errors import InputError, NotFound, Problem
 from ...models.documents import Container, Kubernetes, SigningRequest, Volume, Zdb
@@ -30,7 +31,6 @@ from ...rules import (
 )
 from ...rules.money._due import is_private
 from ...schema import to_dict
-from ...words import DAY, HOUR
 from ..page._labels import as_typed, noun_of, option_lines
 from ..page._site import PageRequest
 

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from starlette.datastructures import QueryParams
 
+from ...common.words import count, size
 from ...drafts import (
     Container,
     Draft,
@@ -26,7 +27,6 @@ from ...drafts.placement._neighbours import find_meeting_node, list_neighbours
 from ...errors import InputError, Problem
 from ...models.manager import Manager
 from ...rules import is_name
-from ...words import count, size
 from ..page._labels import name_disk
 from ._form import Fields, OrderForm, at_line, number_of, size_of
 from ._secrets import read_digest_key

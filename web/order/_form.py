@@ -13,10 +13,10 @@ from unicodedata import normalize
 from starlette.datastructures import QueryParams
 
 from ...actors import Context, id_of
-from ...amounts import size_in
+from ...common.amounts import size_in
+from ...common.words import DAY, HOUR, as_sentence
 from ...drafts import Draft, Part, Publication, Requirements
 from ...errors import InputError, NotFound, Problem, WorkloadManagerError
-from ...words import DAY, HOUR, as_sentence
 from ..page._labels import sentence_of
 from ._suggestions import Suggestions
 

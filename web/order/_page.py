@@ -5,10 +5,10 @@ Each button submits the whole form, so the page also works without JavaScript.
 
 from starlette.datastructures import QueryParams
 
+from ...common.words import DAY, HOUR, count
 from ...drafts import DURATION
 from ...errors import WorkloadManagerError
 from ...models.manager import Manager
-from ...words import DAY, HOUR, count
 from ..page._draft_manager import calls_of
 from ..page._site import PageData, PageRequest, Redirect
 from ._again import Earlier

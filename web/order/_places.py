@@ -6,12 +6,12 @@ from decimal import Decimal
 from functools import reduce
 from typing import NamedTuple
 
+from ...common.words import as_sentence
 from ...drafts import Route, farms_with_capacity, route_of
 from ...errors import InputError, Unavailable, WorkloadManagerError, split_advice
 from ...models.manager import Manager
 from ...models.replies import FoundNode
 from ...rules import NOTHING, AcceptRule, KnownEntries, Price, Resources, cores_of, prices_of
-from ...words import as_sentence
 from ..page._money import totals_of
 from ..page._site import PageRequest
 from ._form import OrderForm

@@ -8,11 +8,11 @@ from itertools import groupby
 import msgspec
 
 from ...actors import ASSUMED, HOLD_RELEASED, SUSPENDED, reading
+from ...common.words import count
 from ...models.replies import HistoryEntry
 from ...rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
 from ...rules.lifecycle._renewing import get_renewal
 from ...rules.money._due import is_private
-from ...words import count
 from ._labels import noun_of, part_label
 from ._money import state_word, without_proposal
 from ._site import PageRequest

@@ -4,6 +4,7 @@ import re
 from collections import Counter
 from unicodedata import bidirectional
 
+from ...common.words import as_sentence, count
 from ...rules import (
     Case,
     Site,
@@ -16,7 +17,6 @@ from ...rules import (
     remove_workloads,
     workloads_of,
 )
-from ...words import as_sentence, count
 
 _MAX_ID_LENGTH = 14
 _MAX_TITLE_LENGTH = 80

@@ -6,9 +6,9 @@ from decimal import Decimal
 
 from ... import rules
 from ...actors import payments_for, with_accepted
+from ...common.words import DAY
 from ...rules import Case, Payment, PaymentState, Price, Refund
 from ...rules.money._draws import compare_draws
-from ...words import DAY
 from ._site import PageRequest
 
 PAID_DAYS = "Paid days begin when it starts."

@@ -5,12 +5,12 @@ from typing import NamedTuple
 
 from ... import rules
 from ...actors import read_running_options, sees_secrets
+from ...common.words import count
 from ...rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
 from ...rules.reservation._reports import is_in_pool
 from ...rules.status._exits import Uptime, explain_uptime
 from ...rules.status._reach import describe_reach
 from ...schema import NOT_SET
-from ...words import count
 from ._labels import contents_of, image_of, name_disk, noun_of, one_line, part_name
 from ._pools import select_pools
 from ._site import PageData, PageRequest

@@ -2,10 +2,10 @@
 
 from collections.abc import Sequence
 
+from ...common.words import size
 from ...rules import Case
 from ...rules.reservation._reports import list_pool_nodes
 from ...rules.status._pools import Pool
-from ...words import size
 from ._site import PageRequest
 
 

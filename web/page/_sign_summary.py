@@ -7,10 +7,10 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ... import rules
+from ...common.words import as_sentence, date, span
 from ...rules import SIGNING, Case, NextAction, Payment, Purpose, WorkloadKind
 from ...rules.money._bills import ACCEPTED_AS_PREPAID
 from ...rules.money._due import is_private
-from ...words import as_sentence, date, span
 from ._labels import contents_of, describe_site, image_of, part_label, present, title_of, variables_of
 from ._location import list_places, warn_of_relays
 from ._money import PAID_DAYS, once_accepted, payments_in, price_rows, without_proposal

@@ -22,6 +22,7 @@ from ...actors import (
 )
 from ...address import parse_address
 from ...bcdb import origin_name
+from ...common.words import span
 from ...directory import Directory
 from ...errors import InputError, NotFound, WorkloadManagerError
 from ...host import Health
@@ -31,7 +32,6 @@ from ...models.replies import Attention, AttentionActor
 from ...rules import Case, Purpose
 from ...rules.money._due import is_open_ended, is_private
 from ...schema import brief
-from ...words import span
 from ._labels import isolated, short
 
 PageData: TypeAlias = dict[str, object]

@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 
 from ...actors import warnings_for
+from ...common.words import date
 from ...rules import Case, Gwid, Wording
-from ...words import date
 from ._labels import isolated, noun_of, part_label
 from ._site import PageRequest
 

@@ -95,7 +95,7 @@ def _read_since(text: str) -> int:
 
 def _read_moment(text: str) -> float:
     """Return the Unix time for a number, a date in ISO's form, or a duration before now."""
-    from ....amounts import duration_in, seconds_in
+    from ....common.amounts import duration_in, seconds_in
 
     if re.fullmatch("[0-9.]+", text):
         return float(text)

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple, TypeAlias
 import typer
 from typer import Argument, Option
 
-from ....amounts import duration_in, millicores_in, size_in
+from ....common.amounts import duration_in, millicores_in, size_in
+from ....common.words import DAY
 from ....errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
-from ....words import DAY
 from ..._command import command
 from ..._files import STANDARD, open_output, read_text, refuse_existing
 from ..._lazy import apps, drafts, rules

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Any, TypedDict
 
 from typer import Option
 
+from ....common.words import is_in
 from ....errors import InputError, WorkloadManagerError
-from ....words import is_in
 from ..._command import Cursor, Epoch, Limit, command
 from ..._entries import epoch_of
 from ..._files import read_text

@@ -11,8 +11,8 @@ from typing import Annotated
 
 from typer import Argument, Option
 
+from ....common.words import size
 from ....errors import InputError, Unavailable, printable
-from ....words import size
 from ..._command import NO_JSON, PROGRAM, command
 from ..._files import STANDARD, open_input
 from ..._lazy import apps, client

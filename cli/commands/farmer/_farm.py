@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 from typer import Argument, Option
 
-from ....amounts import parse_grace
+from ....common.amounts import parse_grace
+from ....common.words import date, span
 from ....errors import NotFound
-from ....words import date, span
 from ..._command import Misuse, command
 from ..._entries import KEPT, refuse_nothing
 from ..._lazy import address, drafts, schema

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Annotated, TypeAlias, TypedDict
 
 from typer import Option
 
-from ....amounts import duration_in, millicores_in, size_in
+from ....common.amounts import duration_in, millicores_in, size_in
+from ....common.words import EVERYBODY, NOBODY, duration, size
 from ....errors import InputError, NotFound, printable
-from ....words import EVERYBODY, NOBODY, duration, size
 from ..._lazy import drafts, rules
 from ..._session import Session
 from ..._text import NOT_SET

@@ -6,9 +6,9 @@ from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Any
 
-from ....amounts import moment_in
+from ....common.amounts import moment_in
+from ....common.words import DAY, count
 from ....errors import InputError, printable
-from ....words import DAY, count
 from ..._text import NOT_SET, Column, Row
 
 _SUMS = ("received", "returned", "earned", "owed", "credit")

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, TypedDict
 
-from ....amounts import amount_in, currency_in
+from ....common.amounts import amount_in, currency_in
 from ....errors import InputError, printable
 
 if TYPE_CHECKING:

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Annotated, TypedDict
 
 from typer import Argument, Option
 
-from ....amounts import address_in, deadline_in, size_in
+from ....common.amounts import address_in, deadline_in, size_in
+from ....common.words import date
 from ....errors import InputError, WorkloadManagerError
-from ....words import date
 from ..._command import InFarm, Interval, command
 from ..._entries import KEPT, refuse_nothing
 from ..._lazy import client, drafts

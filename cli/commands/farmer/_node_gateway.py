@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
-from ....amounts import address_in, money_in
+from ....common.amounts import address_in, money_in
 from ....errors import InputError, NotFound, Unavailable, printable
 from ....models.node_lookup import look_up_node
 from ..._lazy import drafts, rules

@@ -8,9 +8,9 @@ from copy import copy
 from shlex import quote
 from typing import TYPE_CHECKING
 
+from ....common.words import count, date, duration, size
 from ....errors import printable
 from ....models.node_lookup import look_up_node
-from ....words import count, date, duration, size
 from ..._lazy import rules, schema
 from ..._session import Session
 from ..._text import NOT_SET, Column, describe, indented_rows

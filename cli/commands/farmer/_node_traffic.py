@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from typer import Option
 
+from ....common.words import size
 from ....errors import PermissionDenied, Unavailable, printable
-from ....words import size
 from ..._command import command
 from ..._session import Session
 from ..._text import Column, time_text

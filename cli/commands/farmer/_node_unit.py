@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from pathlib import Path
 
+from ....common.private_files import replace_private_file
 from ....errors import Conflict
-from ....private_files import replace_private_file
 from .._systemd import UNITS, authority_variables, format_command, format_environment, quote_value, run, systemctl
 
 NAME = "workloadmanager-node"

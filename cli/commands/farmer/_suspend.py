@@ -6,8 +6,8 @@ from typing import Annotated
 
 from typer import Argument, Option
 
+from ....common.words import date
 from ....errors import Conflict, NotFound, printable
-from ....words import date
 from ..._command import Signer, command
 from ..._lazy import apps, drafts
 from ..._session import Session

@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 from contextlib import suppress
 
+from ....common.words import count
 from ....drafts import is_store
 from ....errors import WorkloadManagerError
 from ....host import Check, State
 from ....models.manager import Manager
 from ....rules.hosting._uploads import CODE_VOLUME
-from ....words import count
 
 
 def check_app_backups(manager: Manager, tid: int | None = None) -> Iterator[Check]:

@@ -9,8 +9,8 @@ from typing import Annotated
 import typer
 from typer import Argument, Option
 
+from ....common.words import count as counted
 from ....errors import InputError, printable
-from ....words import count as counted
 from ..._command import REFUSED, NewFile, command
 from ..._files import STANDARD, open_input, open_output
 from ..._lazy import actors, bcdb, models, rules, schema

@@ -19,6 +19,7 @@ from packaging.version import InvalidVersion, Version
 
 from .... import bcdb
 from ....actors import History
+from ....common.words import count, duration, format_bytes
 from ....errors import WorkloadManagerError, printable, split_advice
 from ....host import (
     Check,
@@ -32,7 +33,6 @@ from ....host import (
     usage_check,
 )
 from ....schema import Registry
-from ....words import count, duration, format_bytes
 from ..._command import REFUSED
 from ..._lazy import client, server
 from ..._session import Session

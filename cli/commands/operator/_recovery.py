@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 from typer import Argument, Option
 
+from ....common.words import count
 from ....errors import Conflict, InputError
-from ....words import count
 from ..._command import REFUSED, command
 from ..._lazy import bcdb
 from ..._session import Session

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 import typer
 from typer import Option
 
-from ....configuration import OPTIONS, Configuration
+from ....common.configuration import OPTIONS, Configuration
 from ....errors import WorkloadManagerError, printable
 from ..._command import REFUSED, Misuse, command
 from ..._lazy import address, server

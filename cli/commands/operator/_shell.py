@@ -14,8 +14,8 @@ from typing import Any, get_args, get_type_hints
 import platformdirs
 
 from .... import errors, signing
+from ....common.extras import describe_missing
 from ....errors import InputError, WorkloadManagerError
-from ....extras import describe_missing
 from ....launcher import j, package
 from ....models import FOLDER
 from ....schema import Property, Registry

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 from typer import Argument, Option
 
-from ....words import count, duration
+from ....common.words import count, duration
 from ..._command import COMPLETE, NO_JSON, NO_SETTINGS, PROGRAM, command
 from ..._files import CONFIGURATION, SINGLE_HOST
 from ..._lazy import rules

@@ -14,10 +14,10 @@ from typing import Any
 import tomlkit
 
 from ....address import DEFAULT_PORT
+from ....common.extras import INSTALL_FOR_ALL
+from ....common.private_files import replace_private_file
+from ....common.text_files import text_of
 from ....errors import Conflict, InputError, NotFound, Unavailable
-from ....extras import INSTALL_FOR_ALL
-from ....private_files import replace_private_file
-from ....text_files import text_of
 from ..._files import CONFIGURATION, SECRETS
 from ..._lazy import server
 from .._systemd import UNITS, has_systemd, systemctl

@@ -10,8 +10,8 @@ from urllib.parse import quote, urlencode
 
 from typer import Argument, Option
 
+from ....common.extras import require_library
 from ....errors import InputError, PermissionDenied, printable
-from ....extras import require_library
 from ..._command import command
 from ..._files import CONFIGURATION, SECRETS, SINGLE_HOST
 from ..._key_files import ask_secret

@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
-from ....amounts import bytes_in
+from ....common.amounts import bytes_in
 from ....errors import InputError
 from ....rules import find_mountpoint
 from ....schema import brief, near_miss

@@ -8,8 +8,8 @@ import pytest
 from support.waiting import until
 
 from workloadmanager import drafts
+from workloadmanager.common.words import date
 from workloadmanager.signing import seal, sign
-from workloadmanager.words import date
 
 from ..conftest import ALICE, TIDS
 from .conftest import COMPOSE, FEATURES

@@ -9,8 +9,8 @@ from types import SimpleNamespace
 import pytest
 
 import workloadmanager
+from workloadmanager.common.words import DAY, date
 from workloadmanager.server import Gedis
-from workloadmanager.words import DAY, date
 
 from ..conftest import NODE, SECRET, ask_at
 

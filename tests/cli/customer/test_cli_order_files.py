@@ -12,11 +12,11 @@ from hypothesis import strategies as st
 from support.world import World
 
 import workloadmanager
-from workloadmanager.amounts import size_in
+from workloadmanager.common.amounts import size_in
+from workloadmanager.common.text_files import text_of
 from workloadmanager.drafts import Order
 from workloadmanager.errors import InputError, Problem
 from workloadmanager.signing import Key, seal
-from workloadmanager.text_files import text_of
 
 from ..conftest import ALICE
 

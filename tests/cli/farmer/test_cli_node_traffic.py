@@ -5,9 +5,9 @@ from contextlib import closing
 
 import pytest
 
-from workloadmanager.amounts import parse_bandwidth
 from workloadmanager.cli import main
 from workloadmanager.cli.commands.farmer._node_options import NodeOptions
+from workloadmanager.common.amounts import parse_bandwidth
 from workloadmanager.errors import InputError, NotFound
 from workloadmanager.node import read_traffic
 from workloadmanager.node.network._destinations import Flow

@@ -16,9 +16,9 @@ from workloadmanager.cli.commands.operator._shell import (
     make_prompt,
     names_at_hand,
 )  # no doorway: the command line's own
+from workloadmanager.common.words import duration
 from workloadmanager.schema import NOT_SET
 from workloadmanager.threebot import package
-from workloadmanager.words import duration
 
 START = 'wm = package.workloadmanager.start(":memory:")\n'
 

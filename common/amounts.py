@@ -9,7 +9,7 @@ from fractions import Fraction
 from math import ceil
 from typing import TypeVar
 
-from .errors import InputError, printable
+from ..errors import InputError, printable
 from .words import DAY, HOUR
 
 T = TypeVar("T")

@@ -4,7 +4,7 @@ from decimal import Decimal
 
 import pytest
 
-from workloadmanager.amounts import duration_in, money_in, seconds_in
+from workloadmanager.common.amounts import duration_in, money_in, seconds_in
 from workloadmanager.errors import InputError
 
 

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import TypeVar
 
-from .errors import Unavailable
+from ..errors import Unavailable
 
 T = TypeVar("T")
 

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterable
 from json import detect_encoding
 
-from .errors import InputError, Problem, printable
+from ..errors import InputError, Problem, printable
 
 _UNSEEN = {
     "\xa0": "a no-break space, as in text copied from a web page",

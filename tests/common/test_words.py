@@ -2,7 +2,7 @@
 
 import pytest
 
-from workloadmanager.words import time_left
+from workloadmanager.common.words import time_left
 
 
 @pytest.mark.parametrize(

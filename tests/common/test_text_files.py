@@ -6,9 +6,9 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from workloadmanager.cli import main
+from workloadmanager.common.text_files import csv_of, unescape_semicolons
 from workloadmanager.server import read_configuration
 from workloadmanager.signing import Key
-from workloadmanager.text_files import csv_of, unescape_semicolons
 
 KEY = Key(bytes(range(32)))
 

@@ -5,7 +5,7 @@ import stat
 from pathlib import Path
 from typing import BinaryIO
 
-from .errors import InputError, NotFound, PermissionDenied, Unavailable
+from ..errors import InputError, NotFound, PermissionDenied, Unavailable
 
 MAX_SECRET_SIZE = 65536  # the maximum size of a file with a secret, in bytes
 _NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC

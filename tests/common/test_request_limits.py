@@ -14,8 +14,8 @@ from support.wire import Wire
 from support.world import GUEST, World
 
 from workloadmanager import client
+from workloadmanager.common.request_limits import check_json, check_msgpack
 from workloadmanager.errors import InputError
-from workloadmanager.request_limits import check_json, check_msgpack
 from workloadmanager.server import Limits
 
 TEXTS = st.text('a,[]{}"\\\x80\xdc', max_size=4)

@@ -15,7 +15,7 @@ from urllib.parse import parse_qsl
 
 import msgpack  # type: ignore[import-untyped]  # the library carries no types
 
-from .errors import InputError, Problem
+from ..errors import InputError, Problem
 
 MAX_ENTRIES = 10_000  # of one list, object or form
 MAX_TEXT_LENGTH = 2048  # characters of a text that is no document

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Annotated, Any, NamedTuple, TypeAlias, get_type_hints
 
-from .errors import Problem
+from ..errors import Problem
 
 __all__ = ["ADDRESS", "FORMATS", "LEVELS", "OPTIONS", "Configuration", "Option", "resolved"]
 

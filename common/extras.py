@@ -5,7 +5,7 @@ import sys
 from importlib.util import find_spec
 from pathlib import Path
 
-from .errors import InputError
+from ..errors import InputError
 
 _NAME = "workloadmanager"
 
