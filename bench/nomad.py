@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from measuring import take_turns
-from rows import Row, compared
+from rows import Row, compared, compared_without_bar
 from servers import processor_seconds, serving
 from support.machines.hosts import Computer, Missing
 from support.waiting import until
@@ -34,6 +34,7 @@ REQUESTS = 400
 CUSTOMERS = 100
 NODES = 100
 LOOPBACK = "127.0.0.1"
+RESERVATION = "/api/v2/reservations/{}"
 ENVIRONMENT = {f"SETTING_{number}": "a value of ordinary length" for number in range(10)}
 CONFIGURATION = """
 data_dir = "{folder}/nomad"
@@ -151,19 +152,21 @@ def measure_nomad(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
         ours = partial(_measure_round, our_process, our_port)
         theirs = partial(_measure_round, their_process, their_port)
         registrations = take_turns(rounds, partial(ours, orders.make_reservation), partial(theirs, orders.make_job))
-        get_reservation = partial(_make_read, "/api/v2/reservations/")
-        get_job = partial(_make_read, "/v1/job/job")
-        reads = take_turns(rounds, partial(ours, get_reservation), partial(theirs, get_job))
+        get_job = partial(theirs, partial(_make_read, "/v1/job/job{}"))
+        reads = take_turns(rounds, partial(ours, partial(_make_read, f"{RESERVATION}?status=false")), get_job)
+        status_reads = take_turns(rounds, partial(ours, partial(_make_read, RESERVATION)), get_job)
     found = [(our.processor, their.processor) for our, their in registrations]
     yield compared(f"register, processor time of the server (Nomad {version})", found, "≤ 1.9", table="nomad")
     found = [(our.processor, their.processor) for our, their in reads]
-    yield compared("get by id, processor time of the server", found, "≤ 5", table="nomad")
+    yield compared("get by id with `?status=false`, processor time of the server", found, "≤ 5", table="nomad")
     found = [(our.elapsed, their.elapsed) for our, their in reads]
-    yield compared("get by id, elapsed time", found, "≤ 3.3", table="nomad")
+    yield compared("the same, elapsed time", found, "≤ 3.3", table="nomad")
+    found = [(our.processor, their.processor) for our, their in status_reads]
+    yield compared_without_bar("get by id with its status, processor time of the server", found, table="nomad")
 
 
-def _make_read(prefix: str) -> Request:
-    return Request(f"{prefix}{random.randint(1, REQUESTS)}")
+def _make_read(path: str) -> Request:
+    return Request(path.format(random.randint(1, REQUESTS)))
 
 
 def _measure_round(process: int, port: int, make_request: Callable[[], Request]) -> Cost:

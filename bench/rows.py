@@ -69,10 +69,10 @@ def compared(what: str, found: Pairs, bar: str, *, unit: Unit = duration, table:
     return Row(table, what, cells, ratio <= limit if bar.startswith("≤") else ratio >= limit)
 
 
-def compared_without_bar(what: str, found: Pairs) -> Row:
+def compared_without_bar(what: str, found: Pairs, *, table: str = "peer") -> Row:
     """Compare the seconds of two sides, for whose ratio no limit is set."""
     *cells, _ = compared(what, found, "≥ 0").cells
-    return Row("peer", what, (*cells, "none"), holds=True, has_bar=False)
+    return Row(table, what, (*cells, "none"), holds=True, has_bar=False)
 
 
 def beside_podman(what: str, found: Pairs, max_difference: float) -> Row:

@@ -170,8 +170,8 @@ def compare_sizes(folder: Path, rounds: int, cases: Iterable[Any], settings: dic
     """Compare each case at ten times its size with its small size, each in a store of its own."""
     for number, (what, things, size, bar, prepare) in enumerate(cases):
         with (
-            _open_world(folder / f"large{number}", settings) as large,
-            _open_world(folder / f"small{number}", settings) as small,
+            open_world(folder / f"large{number}", settings) as large,
+            open_world(folder / f"small{number}", settings) as small,
             prepare(large, 10 * size) as measure_large,
             prepare(small, size) as measure_small,
         ):
@@ -180,7 +180,7 @@ def compare_sizes(folder: Path, rounds: int, cases: Iterable[Any], settings: dic
 
 
 @contextmanager
-def _open_world(store: Path, settings: dict[str, Any]) -> Iterator[World]:
+def open_world(store: Path, settings: dict[str, Any]) -> Iterator[World]:
     """Yield a world whose node ``north`` has room for all orders, and makes an offer as real nodes do."""
     with World(settings, path=str(store)) as world:
         offer_node(world.manager, world.north.node_id)

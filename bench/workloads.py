@@ -11,13 +11,15 @@ from pathlib import Path
 from typing import Any
 
 from measuring import timed
-from rows import Row
+from rows import Row, within_budget
 from support.revisions import container
 from support.world import World, node
-from tenfold import TIMES, Measure, compare_sizes
+from tenfold import TIMES, Measure, compare_sizes, open_world
 
 SETTINGS = {"maximum_workloads": 5000, "maximum_document_bytes": 2**23, "maximum_request_values": 10**6}
-"""The defaults refuse a reservation with more than 512 workloads."""
+MAX_WORKLOADS = 512
+"""Without those settings, a reservation with more is refused."""
+RESULT_BUDGET = 0.02  # seconds
 ORDER_SIZE = 20
 """The workloads of each order that fills a network."""
 REPORT = json.dumps({"image_digest": f"sha256:{'0' * 64}", "ports": ["80/tcp"]})
@@ -32,19 +34,6 @@ def prepare_poll(world: World, size: int) -> Iterator[Measure]:
         assert len(world.call("workloads_list", caller=node(world.north)).workloads) == size
 
     yield lambda: timed(1, range(TIMES), poll)[0]
-
-
-@contextmanager
-def prepare_results(world: World, size: int) -> Iterator[Measure]:
-    """Measure all results of a new reservation. As the node agent does, it waits for each answer."""
-    result = world.north.result(data_json=REPORT)
-    sent = {"caller": node(world.north), "node_id": world.north.node_id, "result": result}
-
-    def report(reservation: Any) -> None:
-        for number in range(1, size + 1):
-            world.call("set_workload_result", global_workload_id=f"{reservation.id}-{number}", **sent)
-
-    yield lambda: timed(1, [_deploy(world, _make_app(world, f"app{world.orders}", size))], report)[0]
 
 
 @contextmanager
@@ -65,15 +54,30 @@ def prepare_joining(world: World, size: int) -> Iterator[Measure]:
 CASES = (
     ("poll of one reservation", "workloads", 50, "≤ 12", prepare_poll),
     ("poll of one reservation", "workloads", 500, "≤ 12", prepare_poll),
-    ("all results of one reservation", "workloads", 50, "≤ 12", prepare_results),
     ("register in an earlier order's network", "workloads in it", 100, "≤ 2", prepare_joining),
     ("register in an earlier order's network", "workloads in it", 1000, "≤ 2", prepare_joining),
 )
 
 
 def measure_workloads(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
-    """Measure the cases of this module."""
-    return compare_sizes(folder, rounds, CASES, SETTINGS)
+    """Measure the cases of this module, and the results of a reservation at the default limit."""
+    yield from compare_sizes(folder, rounds, CASES, SETTINGS)
+    with open_world(folder / "results", {}) as world:
+        found = [_measure_result(world) for _ in range(rounds)]
+    yield within_budget(f"one result of a reservation with {MAX_WORKLOADS} workloads", RESULT_BUDGET, found)
+
+
+def _measure_result(world: World) -> float:
+    """Send all results of a new reservation, one after another as the agent does. Return the elapsed time of one."""
+    reservation = _deploy(world, _make_app(world, f"app{world.orders}", MAX_WORKLOADS))
+    result = world.north.result(data_json=REPORT)
+    sent = {"caller": node(world.north), "node_id": world.north.node_id, "result": result}
+
+    def report(number: int) -> None:
+        world.call("set_workload_result", global_workload_id=f"{reservation.id}-{number}", **sent)
+
+    _, elapsed = timed(1, range(1, MAX_WORKLOADS + 1), report)
+    return elapsed
 
 
 def _make_app(world: World, name: str, size: int) -> dict[str, Any]:
