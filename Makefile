@@ -13,29 +13,33 @@ PIP    := -m pip --disable-pip-version-check --quiet install --no-compile
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-gedis demo-web shell test processes gevent browsers nodes sweeps trials readme ci
-.PHONY: release last-release long long-tests long-nodes long-others short-fuzz
-.PHONY: explore crash costs data machine kernel failover threebot soak fuzz mutants coverage
-.PHONY: lint types lowest newest format docs stubs released bench clean
+.PHONY: help demo demo-web demo-gedis shell install test lint types format stubs docs clean
+.PHONY: ci processes gevent browsers sweeps nodes trials readme
+.PHONY: release machine failover threebot lowest newest compatibility record-surface last-release released
+.PHONY: long-tests long-others long-nodes short-fuzz kernel bench long explore crash costs data soak fuzz mutants coverage
 
-help:  ## this list
-	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */  make \1\t/' | expand -t 20
+help:
+	@sed -nE -e 's/^##@ (.*)/\1/p' -e 's/^([a-z-]+):.*## */  make \1	/p' $(MAKEFILE_LIST) | expand -t 23
+
+##@ Try it
 
 demo: $(BIN)/python  ## install, and show the life of one reservation; root runs real containers, if podman is there
 	@$(call install,)
 	@$(BIN)/workloadmanager demo
 
-demo-gedis: $(BIN)/python  ## the same over gedis; the server is killed while nodes work, and restarted
-	@$(call install,server)
-	@$(BIN)/workloadmanager demo --gedis
-
 demo-web: $(BIN)/python  ## install, and run a small grid with the dashboard until Ctrl-C
 	@$(call install,server)
 	@$(BIN)/workloadmanager demo --web
 
+demo-gedis: $(BIN)/python  ## the same over gedis; the server is killed while nodes work, and restarted
+	@$(call install,server)
+	@$(BIN)/workloadmanager demo --gedis
+
 shell: $(BIN)/python  ## install, and open the shell
 	@$(call install,shell)
 	@$(BIN)/workloadmanager shell
+
+##@ Change it
 
 install: $(VENV)/tests  ## install the package, and what its tests need
 	@rm -rf build *.egg-info && $(BIN)/python $(PIP) --no-deps --no-build-isolation . && rm -rf build *.egg-info
@@ -47,6 +51,35 @@ $(VENV)/tests: setup.cfg | $(BIN)/python
 test: install  ## run the quick tests; PART=web runs all tests of one folder instead
 	$(TEST) $(if $(PART),tests/$(PART),-n $(MORE_WORKERS) -m "$(QUICK)") $(ARGUMENTS)
 
+lint: install  ## ruff on all code: rules and format
+	$(BIN)/ruff check .
+	$(BIN)/ruff format --check .
+
+types: install  ## mypy strict on the source, and a stricter check of the keys in revisions
+	$(BIN)/mypy -p workloadmanager
+	$(BIN)/python scripts/check_keys.py
+
+format: install  ## format the code, and fix what ruff can fix
+	$(BIN)/ruff check --fix .
+	$(BIN)/ruff format .
+
+stubs: install  ## write the types of documents, calls, replies and signed texts, after a change of a model, a call or an option
+	$(BIN)/python scripts/write_stubs.py
+
+docs: install  ## write the generated parts of the manual: the state diagram, calls, names and commands
+	$(BIN)/python scripts/draw_states.py
+	$(BIN)/python scripts/write_reference.py
+	$(BIN)/python scripts/write_commands.py
+
+clean:  ## remove everything that these targets made
+	rm -rf $(VENV) build dist *.egg-info .pytest_cache .mypy_cache .ruff_cache .hypothesis .benchmarks
+	find . -name __pycache__ -type d -prune -exec rm -rf {} +
+
+##@ Test it as CI does
+
+ci:  ## run all that has to pass before a change lands; as root
+	.ci/run
+
 processes: install  ## run the tests that start other programs: servers, PostgreSQL, and every command of the docs
 	$(TEST) -n $(MORE_WORKERS) -m "process and not long" $(ARGUMENTS)
 
@@ -56,11 +89,11 @@ gevent: install  ## run tests of the eleven calls, of embedding and of both prot
 browsers: install  ## run the tests of the dashboard in Chromium
 	$(TEST) -m "browser and not long" tests/web $(ARGUMENTS)
 
-nodes: install  ## run the tests with real nodes, as root
-	$(TEST) -n $(MORE_WORKERS) --dist loadfile -m "node and not long" $(ARGUMENTS)
-
 sweeps: install  ## run the tests that go through many cases, or through long scenarios
 	$(TEST) -m "sweep and not long" $(ARGUMENTS)
+
+nodes: install  ## run the tests with real nodes, as root
+	$(TEST) -n $(MORE_WORKERS) --dist loadfile -m "node and not long" $(ARGUMENTS)
 
 trials: install  ## run the trials for a short time: crashes, random calls, data, planted faults
 	$(TEST) -n $(MORE_WORKERS) -m "not long" trials $(OWN_TARGETS) $(ARGUMENTS)
@@ -68,16 +101,47 @@ trials: install  ## run the trials for a short time: crashes, random calls, data
 readme: install  ## follow the README on a whole Debian 13 machine in a container, up to a power cut; as root
 	$(STORIES) -m "not long" trials/machine $(ARGUMENTS)
 
-ci:
-	.ci/run
+##@ Release it, and look for rare faults
 
-release:  ## run all that a release needs, in under an hour; after a failure, it goes on there; as root
-	@CI=true $(PARTS) ci machine failover threebot lowest newest last-release
+release:  ## run the checks of a release, which take about an hour; after a failure, it goes on there; as root
+	@CI=true $(PARTS) ci machine failover threebot lowest newest compatibility
 
-last-release: install  ## run the quick tests of the last release against this code
+machine: install  ## set up a single host, a home server, a node and a server, each on a whole Debian 13 machine; as root
+	$(STORIES) -n 3 --dist loadfile $(GO_ON) trials/machine --ignore $(KERNEL_STORY) $(ARGUMENTS)
+
+failover: install  ## kill the primary of a database FAILOVERS times while servers use it
+	$(BIN)/pytest -s trials/failover --failovers $(or $(FAILOVERS),20) $(ARGUMENTS)
+
+threebot: install  ## add the package to a real 3Bot of js-sdk, beside the server and inside its process; as root
+	@$(BIN)/python $(PIP) 'uv == 0.14.*'
+	$(STORIES) trials/threebot $(ARGUMENTS)
+
+lowest: install $(VENV)/lowest/bin/pytest  ## run some tests of each library with the lowest version that setup.cfg allows
+	rm -rf build *.egg-info && $(VENV)/lowest/bin/python $(PIP) --no-deps --no-build-isolation . && rm -rf build *.egg-info
+	$(VENV)/lowest/bin/pytest -n auto --dist worksteal -m "not browser and not node and not sweep" $(LIBRARY_TESTS) $(ARGUMENTS)
+
+# This does not build the package, so it can run in parallel with `install`.
+$(VENV)/lowest/bin/pytest: setup.cfg | $(BIN)/python
+	$(BIN)/python -m venv $(VENV)/lowest
+	sed -nE -e '/^install_requires/,/^bench/s/^    ([a-z0-9-]+(\[.*\])?) >= ([0-9.]+).*/\1==\3/p' \
+		-e '/^test =/,/^fuzz/s/^    //p' setup.cfg > $(VENV)/lowest.txt
+	$(VENV)/lowest/bin/python $(PIP) --requirement $(VENV)/lowest.txt
+	touch $@
+
+newest: $(BIN)/python  ## run those, and all tests of the command line, with the newest versions
+	$(BIN)/python -m venv --clear $(VENV)/newest
+	$(VENV)/newest/bin/python $(PIP) --upgrade --upgrade-strategy eager '.[all,test]' && rm -rf build *.egg-info
+	$(VENV)/newest/bin/pytest -n $(MORE_WORKERS) --dist worksteal -m "not browser and not node and not sweep" $(filter-out tests/cli/%,$(LIBRARY_TESTS)) tests/cli $(ARGUMENTS)
+
+compatibility: install  ## run the quick tests of the last release against this code
 	$(BIN)/python scripts/run_released_tests.py -n $(MORE_WORKERS) --dist worksteal -m "$(QUICK)" $(ARGUMENTS)
 
-long: long-tests explore crash costs data soak failover fuzz mutants  ## run all trials for hours, to find rare faults
+record-surface: install  ## add what this version offers to tests/released.txt, at a release
+	$(BIN)/python tests/support/surface.py
+
+# Earlier names of two targets.
+last-release: compatibility
+released: record-surface
 
 long-tests: install  ## run the tests that take too long for CI; after a failure, it goes on there
 	@$(PARTS) long-nodes --beside long-others --beside short-fuzz --made install
@@ -93,6 +157,15 @@ long-nodes: install
 short-fuzz: install
 	@$(MAKE) --no-print-directory --old-file install fuzz SECONDS=5 ARGUMENTS="--seed 1"
 
+kernel: install  ## take the steps that need Debian's own kernel, on such a machine in QEMU; as root
+	$(STORIES) $(KERNEL_STORY) $(ARGUMENTS)
+
+bench: $(BIN)/python  ## run the benchmarks; ONLY=calls for one of them, ARGUMENTS=--docs to write the page
+	@$(call install,$(TESTS)$(comma)bench)
+	$(BIN)/python bench/run.py $(addprefix --only ,$(ONLY)) $(ARGUMENTS)
+
+long: long-tests explore crash costs data soak failover fuzz mutants  ## run all trials for hours, to find rare faults
+
 explore: install  ## test the properties with new random examples, and more of them
 	FUZZ=10 $(TEST) -m hypothesis --hypothesis-profile explore $(ARGUMENTS)
 
@@ -105,21 +178,8 @@ costs: install  ## send each call and form REQUESTS extreme requests of each sor
 data: install  ## do STEPS ordinary things to apps on real NODES, which must lose no record; as root
 	$(TEST) -n $(or $(NODES),4) trials/data --data-steps $(or $(STEPS),1000) $(ARGUMENTS)
 
-machine: install  ## set up a single host, a home server, a node and a server, each on a whole Debian 13 machine; as root
-	$(STORIES) -n 3 --dist loadfile $(GO_ON) trials/machine --ignore $(KERNEL_STORY) $(ARGUMENTS)
-
-kernel: install  ## take the steps that need Debian's own kernel, on such a machine in QEMU; as root
-	$(STORIES) $(KERNEL_STORY) $(ARGUMENTS)
-
 soak: install  ## compare STEPS random calls with a model of the rules
 	$(TEST) trials/histories --steps $(or $(STEPS),1000000) $(ARGUMENTS)
-
-failover: install  ## kill the primary of a database FAILOVERS times while servers use it
-	$(BIN)/pytest -s trials/failover --failovers $(or $(FAILOVERS),20) $(ARGUMENTS)
-
-threebot: install  ## add the package to a real 3Bot of js-sdk, beside the server and inside its process; as root
-	@$(BIN)/python $(PIP) 'uv == 0.14.*'
-	$(STORIES) trials/threebot $(ARGUMENTS)
 
 fuzz: install  ## fuzz each target for SECONDS
 	@$(BIN)/python $(PIP) $(call wanted,atheris)
@@ -133,54 +193,6 @@ coverage: install  ## measure which lines and branches of the core the tests run
 	$(BIN)/coverage run -m pytest -q -n auto tests/schema tests/rules tests/bcdb tests/actors $(ARGUMENTS)
 	$(BIN)/coverage combine -q
 	$(BIN)/coverage report --skip-covered --fail-under 95 --include '*/schema/*,*/rules/*,*/bcdb/*,*/actors/*'
-
-lint: install  ## ruff on all code: rules and format
-	$(BIN)/ruff check .
-	$(BIN)/ruff format --check .
-
-types: install  ## mypy strict on the source, and a stricter check of the keys in revisions
-	$(BIN)/mypy -p workloadmanager
-	$(BIN)/python scripts/check_keys.py
-
-lowest: install $(VENV)/lowest/bin/pytest  ## run some tests of each library with the lowest version that setup.cfg allows
-	rm -rf build *.egg-info && $(VENV)/lowest/bin/python $(PIP) --no-deps --no-build-isolation . && rm -rf build *.egg-info
-	$(VENV)/lowest/bin/pytest -n auto --dist worksteal -m "not browser and not node and not sweep" $(LIBRARY_TESTS) $(ARGUMENTS)
-
-# This does not build the package, so it can run in parallel with `install`.
-$(VENV)/lowest/bin/pytest: setup.cfg | $(BIN)/python
-	$(BIN)/python -m venv $(VENV)/lowest
-	sed -nE -e '/^install_requires/,/^bench/s/^    ([a-z0-9-]+(\[.*\])?) >= ([0-9.]+).*/\1==\3/p' \
-		-e '/^test =/,/^fuzz/s/^    //p' setup.cfg > $(VENV)/lowest.txt
-	$(VENV)/lowest/bin/python $(PIP) --requirement $(VENV)/lowest.txt
-	touch $@
-
-newest: $(BIN)/python  ## the same, and all tests of the command line, with the newest versions
-	$(BIN)/python -m venv --clear $(VENV)/newest
-	$(VENV)/newest/bin/python $(PIP) --upgrade --upgrade-strategy eager '.[all,test]' && rm -rf build *.egg-info
-	$(VENV)/newest/bin/pytest -n $(MORE_WORKERS) --dist worksteal -m "not browser and not node and not sweep" $(filter-out tests/cli/%,$(LIBRARY_TESTS)) tests/cli $(ARGUMENTS)
-
-format: install  ## format the code, and fix what ruff can fix
-	$(BIN)/ruff check --fix .
-	$(BIN)/ruff format .
-
-docs: install  ## write the generated parts of the manual: the state diagram, calls, names and commands
-	$(BIN)/python scripts/draw_states.py
-	$(BIN)/python scripts/write_reference.py
-	$(BIN)/python scripts/write_commands.py
-
-stubs: install  ## write the types of documents, calls, replies and signed texts, after a change of a model, a call or an option
-	$(BIN)/python scripts/write_stubs.py
-
-released: install  ## add what this version offers to tests/released.txt, at a release
-	$(BIN)/python tests/support/surface.py
-
-bench: $(BIN)/python  ## run the benchmarks; ONLY=calls for one of them, ARGUMENTS=--docs to write the page
-	@$(call install,$(TESTS)$(comma)bench)
-	$(BIN)/python bench/run.py $(addprefix --only ,$(ONLY)) $(ARGUMENTS)
-
-clean:  ## remove everything that these targets made
-	rm -rf $(VENV) build dist *.egg-info .pytest_cache .mypy_cache .ruff_cache .hypothesis .benchmarks
-	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 # A stale build folder would put files into the wheel that the repository no longer has.
 define install

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [long-tests, machine, kernel, failover, threebot, lowest, newest, last-release]
+        target: [long-tests, machine, kernel, failover, threebot, lowest, newest, compatibility]
     runs-on: ubuntu-latest
     timeout-minutes: 150
     steps:
