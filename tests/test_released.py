@@ -1,7 +1,7 @@
 """What any release offered is still there: names, arguments, commands with their options, calls and routes.
 
 ``released.txt`` has a line for each, with its arguments; a ``!`` marks those that have to be given. It only grows:
-``make released`` adds what a new release offers. Lines that begin with ``internal`` have the names that
+``make record-surface`` adds what a new release offers. Lines that begin with ``internal`` have the names that
 `rules` and `drafts` offered outside of their ``__all__``.
 """
 
@@ -15,7 +15,7 @@ from types import SimpleNamespace
 
 import pytest
 from packaging.version import Version
-from support.surface import calls, commands, extended, names, released, routes
+from support.surface import calls, commands, extended, model_types, names, programs, released, routes
 from support.world import EXPIRED
 
 from workloadmanager import actors, bcdb, drafts, rules
@@ -50,11 +50,13 @@ def test_a_release_adds_to_the_list_and_takes_nothing_from_it():
     ("offered", "prefix"),
     [
         (names, "workloadmanager"),
+        (model_types, "type "),
+        (programs, "python -m "),
         (commands, "$"),
         (calls, ("tfgrid", "auth", "system")),
         (routes, ("GET", "POST", "PUT", "PATCH", "DELETE")),
     ],
-    ids=["names", "commands", "calls", "routes"],
+    ids=["names", "types", "programs", "commands", "calls", "routes"],
 )
 def test_everything_that_was_released_is_still_there(offered, prefix):
     today, gone = dict(offered()), []

@@ -1,6 +1,6 @@
 """What the installed package offers: names, commands, calls over gedis and HTTP routes, each with its arguments.
 
-Run as a script, it adds them to ``released.txt``. It needs only the package, so the Python of any release can run it.
+Run as a script, it adds them to ``released.txt``. It needs only the package, so that of the last release will do.
 """
 
 import importlib.util
@@ -24,6 +24,8 @@ MODULES = (
     *(".threebot", ".threebot.client", ".threebot.directory", ".threebot.gedis", ".threebot.phonebook"),
     *(".threebot.service", ".drafts", ".apps"),
 )
+DOCUMENTED = {".node": ("read_traffic", "AppTraffic", "Destination"), ".models.manager": ("Manager",)}
+"""Of these modules, only the names that the manual has are promised."""
 
 
 def arguments_of(thing):
@@ -41,15 +43,30 @@ def arguments_of(thing):
 
 def names():
     """Yield the public names of all modules, and the public members of their classes."""
-    for part in MODULES:
+    for part in (*MODULES, *DOCUMENTED):
         if not importlib.util.find_spec(f"workloadmanager{part}"):  # in an earlier release
             continue
         module = importlib.import_module(f"workloadmanager{part}")
-        for name in module.__all__:
+        for name in DOCUMENTED.get(part) or module.__all__:
             thing = getattr(module, name)
             yield f"{module.__name__}.{name}", arguments_of(thing) if callable(thing) else ""
             if inspect.isclass(thing):
                 yield from ((f"{module.__name__}.{name}.{member}", given) for member, given in members_of(thing))
+
+
+def model_types():
+    """Yield the types of documents and replies, which only have names."""
+    documents = importlib.import_module("workloadmanager.models.documents")
+    replies = importlib.import_module("workloadmanager.models.replies")
+    for module, listed in ((documents, documents.MODELS), (replies, replies.SCHEMAS)):
+        yield from ((f"type {module.__name__}.{name}", "") for name in listed if hasattr(module, name))
+
+
+def programs():
+    """Yield the modules that installed units run with ``python -m``."""
+    for name in ("workloadmanager.node.firewalls",):
+        if importlib.util.find_spec(f"{name}.__main__"):
+            yield f"python -m {name}", ""
 
 
 def members_of(kind):
@@ -116,5 +133,6 @@ def extended(known, offered):
 
 
 if __name__ == "__main__":
-    lines = sorted(extended(released(), [*names(), *commands(), *calls(), *routes()]).items())
+    offered = [*names(), *model_types(), *programs(), *commands(), *calls(), *routes()]
+    lines = sorted(extended(released(), offered).items())
     RELEASED.write_text("".join(f"{name}: {arguments}".removesuffix(": ") + "\n" for name, arguments in lines))
