@@ -13,6 +13,7 @@ import pykka
 import pytest
 from hypothesis import HealthCheck, settings
 from support.postgres_server import Missing, running_server
+from support.programs import lacks
 from support.world import Clock, World
 
 import workloadmanager
@@ -21,6 +22,9 @@ from workloadmanager.schema import Registry
 from workloadmanager.signing import Key
 
 REPOSITORY = Path(__file__).resolve().parent.parent
+FAILING = REPOSITORY / "tests/support/failing"
+"""Its programs keep the quick tests away from the containers of whoever runs them."""
+FIRST_ON_PATH = pytest.StashKey()
 
 # No test asks a real registry, or reads the logins of whoever runs it.
 os.environ |= {"WORKLOADMANAGER_CHECK_IMAGES": "no", "REGISTRY_AUTH_FILE": os.devnull}
@@ -38,9 +42,28 @@ settings.register_profile("explore", settings.get_profile("tests"), max_examples
 settings.load_profile("tests")
 
 
-def pytest_configure():
-    """Collect garbage less often: with Python's default, the collector walks all tests again and again."""
+def pytest_configure(config):
+    """Collect garbage less often, as the collector walks all tests again and again. Make a place for `FAILING`."""
     gc.set_threshold(50_000)
+    folder = TemporaryDirectory(prefix="programs-")
+    config.add_cleanup(folder.cleanup)
+    config.stash[FIRST_ON_PATH] = Path(folder.name) / "failing"
+    os.environ["PATH"] = os.pathsep.join((str(config.stash[FIRST_ON_PATH]), os.environ["PATH"]))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    """Give a test without a mark, and its fixtures, a podman and a docker that fail."""
+    if not any(item.get_closest_marker(mark) for mark in ("process", "browser", "node", "sweep", "long")):
+        item.config.stash[FIRST_ON_PATH].symlink_to(FAILING)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item):
+    try:
+        return (yield)
+    finally:
+        item.config.stash[FIRST_ON_PATH].unlink(missing_ok=True)
 
 
 def pytest_collection_finish():
@@ -90,9 +113,7 @@ def start_postgres():
                 # No test here is about a power failure, so commits need not wait for the disk.
                 server = stack.enter_context(running_server(folder, f"-c fsync=off {options}"))
             except Missing as error:
-                if os.environ.get("CI"):
-                    raise
-                pytest.skip(str(error))
+                lacks(str(error))
             yield server
 
     return start

@@ -2,13 +2,13 @@
 
 import lzma
 import os
-import shutil
 import socket
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+from support.programs import require_programs
 
 import workloadmanager
 
@@ -144,9 +144,7 @@ FILES = {
 @pytest.mark.parametrize("shell", SHELLS)
 def test_a_name_is_completed_in_a_shell(grid, on_a_terminal, monkeypatch, shell):
     """The command gets the name as it is, whatever is in it and however it is begun, and nothing in it is run."""
-    if not shutil.which(shell):
-        assert "CI" not in os.environ, f"CI has to have {shell}"
-        pytest.skip(f"{shell} is not installed")
+    require_programs(shell)
     with workloadmanager.start(path=grid / "store") as manager:
         manager.phonebook.add(name=NAME, public_key=ALICE.public_key, tid=77)
     for name, text in FILES.items():

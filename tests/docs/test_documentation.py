@@ -4,16 +4,15 @@ import configparser
 import functools
 import importlib
 import inspect
-import os
 import re
 import runpy
 import subprocess
 import sys
 from dataclasses import fields
-from shutil import which
 from typing import get_origin
 
 import pytest
+from support.programs import require_programs
 from support.steps.commands import VERBS
 
 from workloadmanager import errors, start
@@ -51,8 +50,6 @@ PAGES_WITH_PYTHON = [page for page in PAGES if any(not block.file for block in b
 PAGES_WITH_COMMANDS = [page for page in PAGES if list(blocks(page, "console"))]
 LONG_PAGES = {"command-line.md", "complaints.md", "order-files.md", "paying.md", "prices.md"}
 """Their many commands take too long for CI, where the tests of the command line run them without a shell."""
-PACKAGES = {"redis-cli": "redis-tools"}
-"""The programs that pages need beside the package, each with the package of Debian that has it."""
 
 
 @pytest.mark.process
@@ -75,23 +72,16 @@ def test_the_python_of_a_page_runs_from_top_to_bottom(page, tmp_path):
     assert (finished.returncode, finished.stderr) == (0, "")
 
 
-def pass_over(program, page):
-    """End a test that needs a program which is not installed: it is skipped, or fails where CI has to have it."""
-    message = f"{program} is not installed ({PACKAGES[program]} in Debian), so that a part of {page.name} did not run"
-    if "CI" in os.environ:
-        pytest.fail(f"{message}; CI has to have it")
-    pytest.skip(message)
-
-
 @pytest.fixture(scope="session")
 def typed(tmp_path_factory):
     """Type in the commands of a page, once for all tests: ``typed(page, shell)``."""
 
     @functools.cache
     def type_one(page, shell):
+        require_programs(shell)
         found = [*find_preparations(page), *blocks(page)]
-        if any("redis-cli" in block.text for block in found if block.kind == "console") and not which("redis-cli"):
-            pass_over("redis-cli", page)
+        if any("redis-cli" in block.text for block in found if block.kind == "console"):
+            require_programs("redis-cli")
         folder = tmp_path_factory.mktemp(page.stem)
         return type_in(found, folder, variables(folder) | {"EXAMPLES": str(REPOSITORY / "examples")}, shell)
 

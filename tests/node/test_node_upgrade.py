@@ -14,6 +14,7 @@ from workloadmanager.signing import seal
 pytestmark = pytest.mark.node
 
 RELEASE = "711fa725"
+"""Version 0.2, whose containers are in the podman of the farmer."""
 CHANGE = "echo kept > /note; cd /etc; echo more >> debian_version; rm issue; mv fstab moved; chmod 600 issue.net"
 LOOK = "cat /note /etc/debian_version /etc/issue /etc/moved; stat -c '%a %u %s' /note /etc/issue.net /app/guestbook"
 
@@ -137,7 +138,7 @@ def test_a_container_of_the_release_is_reached_without_a_new_arp_request_after_a
     assert until(lambda: here.laptop.fetch("http://10.10.1.2"), "the page") == "open"
 
 
-def test_a_container_of_the_release_keeps_the_data_in_its_volume_folder_over_changes(here):
+def test_a_container_of_version_0_2_keeps_the_data_in_its_volume_folder_over_changes(here):
     """It is in its root. The first change fails, so the container also goes back to that root."""
     (node,) = here.nodes
     images = [busybox({"/srv/index.html": each, "/srv/notes/first": each}, Volumes={"/srv/notes": {}}) for each in "12"]
@@ -146,6 +147,7 @@ def test_a_container_of_the_release_keeps_the_data_in_its_volume_folder_over_cha
     here.connect_laptop()
     name = node.run("podman", "ps", "--filter", "name=^wm-[0-9]", "--format", "{{.Names}}")
     node.run("podman", "exec", name, "sh", "-c", "echo mine | tee /srv/notes/second /srv/root")
+    assert "wm-image-" in node.run("podman", "ps", "--all", "--format", "{{.Names}}")
 
     def pages(*paths):
         return [here.laptop.fetch(f"http://10.10.1.2/{path}", "--fail") for path in paths]

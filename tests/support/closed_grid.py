@@ -6,9 +6,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from support.machines.joining import NewMachine
-from support.machines.node_grids import lacks, public_around
+from support.machines.node_grids import public_around
 from support.machines.public import Visitor
 from support.machines.real_node import RealGrid, run
+from support.programs import lacks
 
 import workloadmanager
 from workloadmanager.server import Gedis, Http

@@ -5,7 +5,7 @@ import subprocess
 from contextlib import ExitStack
 
 import pytest
-from support.machines.node_grids import lacks
+from support.programs import lacks
 from support.waiting import until
 
 from ..conftest import COMMAND

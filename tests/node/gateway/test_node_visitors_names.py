@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 from support.machines.images import busybox
-from support.machines.node_grids import application, lacks, public_around
+from support.machines.node_grids import application, public_around
 from support.machines.public import CHROMIUM
+from support.programs import lacks
 from support.waiting import until
 
 pytestmark = pytest.mark.node

@@ -3,7 +3,6 @@
 Debian's programs write their own rules here. The others are written down from what their projects ship.
 """
 
-import shutil
 import subprocess
 from typing import NamedTuple
 
@@ -19,7 +18,7 @@ from support.machines.firewalls import (
     start_server,
 )
 from support.machines.hosts import NEAR
-from support.machines.node_grids import lacks
+from support.programs import require_programs
 from support.waiting import until
 
 from workloadmanager.host import State
@@ -181,14 +180,9 @@ firewall-cmd --add-rich-rule='rule family=ipv6 source address={STRANGER_6} rejec
 """
 
 
-def require(program, package):
-    if not shutil.which(program):
-        lacks(f"this needs the package {package}")
-
-
 def start_fail2ban(action):
     def start(host):
-        require("fail2ban-client", "fail2ban")
+        require_programs("fail2ban-client")
         host.run("sh", "-ec", "mkdir /run/fail2ban; touch /run/auth.log; rm -f /etc/fail2ban/jail.d/*")
         jail = f"[sshd]\nenabled = true\nport = ssh,2222\nlogpath = /run/auth.log\nbanaction = {action}\n"
         host.run("tee", "/etc/fail2ban/jail.local", input=jail)
@@ -201,7 +195,7 @@ def start_fail2ban(action):
 
 
 def start_docker(host):
-    require("dockerd", "docker.io")
+    require_programs("dockerd")
     host.start("dockerd", "--storage-driver=vfs", stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     until(lambda: "-i docker0 ! -o docker0 -j ACCEPT" in host.run("iptables-save"), "the rules of Docker")
     until(lambda: "-j DOCKER-USER" in host.run("iptables-save"), "the last rules of Docker")

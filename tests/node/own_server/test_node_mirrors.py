@@ -9,7 +9,8 @@ from contextlib import closing
 
 import pytest
 from support.machines.releases import command_of_release
-from support.steps.sharing import Server, require_programs
+from support.programs import require_programs
+from support.steps.sharing import Server
 from support.waiting import TIMEOUT, until
 
 pytestmark = pytest.mark.node

@@ -10,9 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from support.machines.backed_up import BACKUP, FILES, ROWS, WRITER, Writer, prepare_grid
 from support.machines.node_faults import Programs
-from support.machines.node_grids import lacks
 from support.machines.real_node import pool_of
 from support.machines.releases import command_of_release
+from support.programs import lacks
 from support.waiting import TIMEOUT, until
 
 from workloadmanager.client import ssh_protocol

@@ -1,13 +1,13 @@
 """To ufw, firewalld, fail2ban and Docker, an open port is a port of the machine."""
 
-import shutil
 import subprocess
 
 import pytest
 from support.machines.firewalls import start_firewall
 from support.machines.joining import RentedServer
-from support.machines.node_grids import lacks, public_around
+from support.machines.node_grids import public_around
 from support.machines.own_server import Home, passes
+from support.programs import require_programs
 from support.waiting import until
 
 pytestmark = [pytest.mark.node, pytest.mark.long]
@@ -21,13 +21,8 @@ LIMITS = {
 }
 
 
-def require(program):
-    if not shutil.which(program):
-        lacks(f"this needs {program}")
-
-
 def ban(node, address, action):
-    require("fail2ban-server")
+    require_programs("fail2ban-server")
     node.run("sh", "-ec", "mkdir /run/fail2ban; touch /run/auth.log; rm -f /etc/fail2ban/jail.d/*")
     jail = f"[sshd]\nenabled = true\nport = 222\nlogpath = /run/auth.log\nbanaction = {action}\n"
     node.run("tee", "/etc/fail2ban/jail.local", input=jail)
@@ -82,7 +77,7 @@ def test_without_her_consent_a_blocked_port_stays_closed_and_she_is_told(grid):
 
 
 def test_ports_and_networks_work_beside_a_gateway_and_the_published_ports_of_docker(grid):
-    require("dockerd")
+    require_programs("dockerd")
     here = grid(0)
     public = public_around(here)
     node = public.add_gateway("--open-firewall", kind=RentedServer)

@@ -3,13 +3,13 @@
 import asyncio
 import json
 import os
-import shutil
 import subprocess
 from urllib.parse import urlsplit
 
 import pytest
 import redis
 import redis.asyncio
+from support.programs import require_programs
 from support.world import Clock
 
 from ..golden.grid import NOW, GoldenFarm
@@ -41,13 +41,9 @@ def run(tmp_path):
     """Run a program to its end: ``run("redis-cli", "PING")``. In CI it has to be there."""
 
     def run_one(program, *arguments, given="", **environment):
-        path = shutil.which(program)
-        if path is None:
-            if "CI" in os.environ:
-                pytest.fail(f"{program} is not installed, and CI has to have it")
-            pytest.skip(f"{program} is not installed")
+        require_programs(program)
         home = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "LC_ALL": "C.UTF-8", **environment}
-        command = [path, *arguments]
+        command = [program, *arguments]
         return subprocess.run(command, input=given, capture_output=True, text=True, timeout=60, check=False, env=home)
 
     return run_one
@@ -187,8 +183,7 @@ const { createClient } = require("redis");
 @pytest.fixture(scope="module")
 def packages(tmp_path_factory):
     """A folder with the Redis libraries of Node.js. In CI they have to be there."""
-    if shutil.which("npm") is None and "CI" not in os.environ:
-        pytest.skip("npm is not installed")
+    require_programs("npm")
     folder = tmp_path_factory.mktemp("node")
     wanted = ("ioredis@6", "redis@6")
     subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", folder, *wanted], check=True)

@@ -5,12 +5,13 @@ import socket
 import subprocess
 from contextlib import ExitStack, closing, contextmanager, suppress
 
+from support.programs import lacks
+
 from workloadmanager.node import Needs, Openings
 
 from ..waiting import TIMEOUT, until
 from .hosts import FAR, RANGES, Host, Internet
 from .joining import RentedServer
-from .node_grids import lacks
 
 SSH = Needs([2222], has_containers=False)
 OFFICE, STRANGER = f"{FAR}.5", f"{FAR}.9"

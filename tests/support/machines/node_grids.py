@@ -1,7 +1,6 @@
 """Real nodes: they run where root has podman and WireGuard."""
 
 import itertools
-import os
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -11,11 +10,7 @@ from support.machines import applications, public
 from support.machines.hosts import Missing
 from support.machines.nodes import missing
 from support.machines.real_node import RealGrid, shell
-
-
-def lacks(reason):
-    """Skip a test for which this machine lacks something. In CI, it fails."""
-    (pytest.fail if os.environ.get("CI") else pytest.skip)(reason)
+from support.programs import lacks
 
 
 @pytest.fixture(scope="session")

@@ -3,8 +3,9 @@
 import shutil
 import subprocess
 
+from support.programs import lacks
+
 from ..waiting import until
-from .node_grids import lacks
 
 
 class OldHost:

@@ -2,10 +2,8 @@
 
 import os
 import shlex
-import shutil
 
 from support.machines.forks import COMMAND
-from support.machines.node_grids import lacks
 from support.machines.real_node import pool_of
 from support.waiting import until
 
@@ -73,8 +71,3 @@ class Server:
     def find_processes(self, pattern):
         """The ids of the node's processes whose command matches."""
         return self.node.run("pgrep", "--full", pattern, check=False).split()
-
-
-def require_programs(*names):
-    if lacking := [name for name in names if not shutil.which(name)]:
-        lacks(f"this test of shares needs {', '.join(lacking)}")
