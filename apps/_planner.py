@@ -41,8 +41,8 @@ class Consent:
 class Planner:
     """Plans the next revision of an app.
 
-    Without ``customer``, it trusts the server's texts and asks no node. A plan that lacks her consent has an
-    ``objection``, which whoever shows the plan has to put to her.
+    Without ``customer``, it trusts the server's texts and asks no node. A plan that needs consent has an
+    ``objection``, which whoever shows the plan has to put to the customer.
     """
 
     manager: Manager
@@ -142,7 +142,7 @@ class Planner:
     def plan_project(self, project: drafts.Project, digest_key: bytes = b"") -> ChangePlan:
         """Plan to make the app match a pasted Compose file. ``digest_key`` is as in `drafts.Sources`."""
         draft = self._draft_project(project, digest_key)
-        draft.find(self.base.reply.reservation.customer_tid)  # for the public names of her other apps
+        draft.find(self.base.reply.reservation.customer_tid)  # for the public names of the customer's other apps
         draft.refuse_unprotected()
         change = draft.revise(self.customer, self.base.id)
         if self.base.current.backup:
@@ -196,7 +196,7 @@ class Planner:
         return plan
 
     def find_restore_obstacle(self) -> RestoreObstacle | None:
-        """Return why the snapshots that the app lists cannot be restored in place without her key."""
+        """Return why the snapshots that the app lists cannot be restored in place without the customer's key."""
         app = self.base.reply
         if not is_live(app):
             return "ended"

@@ -22,11 +22,11 @@ class Plan(Generic[Result]):
     summary: str  # what it is about, in one line
     reservation_id: int = 0  # 0 for a new reservation
     warnings: list[str] = field(default_factory=list)  # what the customer should know before she signs
-    prices: Sequence[StatusPrice] = ()  # what she will have to pay, by farm
+    prices: Sequence[StatusPrice] = ()  # what the customer will have to pay, by farm
     text: str = ""  # the JSON of the reservation or revision to sign; empty if there is none
     needs_confirmation: bool = True  # whether to ask a person first; False, for example, if nothing differs
     built: Mapping[str, str] | None = None  # the new images by service; None if no service has ``build``
-    objection: Conflict | None = None  # why she has to consent first; see `ConsentNeeded`
+    objection: Conflict | None = None  # why the customer has to consent first; see `ConsentNeeded`
     renews_until: int = 0  # if it also agrees to renewals, their latest end in Unix time
     _execution: tuple[Context, Callable[[Context], Result]] | None = field(default=None, init=False)
 

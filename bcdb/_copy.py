@@ -21,9 +21,9 @@ from ._restored import read_restored_id
 from ._store import Store
 from .tables import _keys as keys
 from .tables._archive import (
+    ArchiveEntry,
     CounterEntry,
     DocumentEntry,
-    Entry,
     PendingEntry,
     ReservationEntry,
     count_entries,
@@ -59,8 +59,8 @@ class _Pair(NamedTuple):
     """What the two stores have under one key."""
 
     key: tuple[int, bytes]
-    wanted: Entry | None  # in the source
-    found: Entry | None  # in the target
+    wanted: ArchiveEntry | None  # in the source
+    found: ArchiveEntry | None  # in the target
 
 
 @dataclass
@@ -132,12 +132,12 @@ def _pair_entries(ours: View, theirs: View, progress: Progress | None) -> Iterat
         yield _Pair(key, sides.get("wanted"), sides.get("found"))
 
 
-def _is_derived(entry: Entry) -> bool:
+def _is_derived(entry: ArchiveEntry) -> bool:
     """Return whether a host makes an entry again from the reservations. Even reading can write such an entry."""
     return isinstance(entry, DocumentEntry) and entry.collection in DERIVED_COLLECTIONS
 
 
-def _hash_entry(key: tuple[int, bytes], entry: Entry | None) -> int:
+def _hash_entry(key: tuple[int, bytes], entry: ArchiveEntry | None) -> int:
     """Return an entry's part of a checksum, which is the XOR of all parts. Counters are compared by their values."""
     if entry is None or isinstance(entry, CounterEntry) or _is_derived(entry):
         return 0
@@ -165,7 +165,7 @@ def _compare(ours: View, theirs: View, progress: Progress | None) -> _Comparison
     return comparison
 
 
-def _can_become(found: Entry, wanted: Entry | None) -> bool:
+def _can_become(found: ArchiveEntry, wanted: ArchiveEntry | None) -> bool:
     """Return whether the use of a store can change an entry in this way. Histories and signatures only grow."""
     if isinstance(found, ReservationEntry):
         return isinstance(wanted, ReservationEntry) and fixed_fields(wanted.record) == fixed_fields(found.record)
@@ -233,14 +233,14 @@ def _write_batch(batch: Sequence[_Pair], mark: _CopyMark, transaction: Transacti
                 transaction.replace(wanted.record)
             case CounterEntry() as wanted, _ if transaction.raise_number(wanted.name, wanted.value) == wanted.value:
                 pass
-            case Entry() as wanted, None | DocumentEntry() if not isinstance(wanted, CounterEntry):
+            case ArchiveEntry() as wanted, None | DocumentEntry() if not isinstance(wanted, CounterEntry):
                 store_entry(transaction, wanted)
             case _:
                 raise Conflict("the target has data that the source never had")
     _write_copy_mark(transaction._view, mark)
 
 
-def _refuse_changed(transaction: Transaction, wanted: Entry | None, found: Entry | None) -> None:
+def _refuse_changed(transaction: Transaction, wanted: ArchiveEntry | None, found: ArchiveEntry | None) -> None:
     """Raise `Conflict` if somebody has written an entry of the target since it was compared."""
     entry = found or wanted
     if isinstance(entry, DocumentEntry):

@@ -14,7 +14,7 @@ def find_drift(task: Task, networks: NetworkManager) -> str:
         return networks.check(workload)
     if workload.kind == "volume":
         return "" if (workload.folder / "disk").is_mount() else "it is not mounted"
-    is_watched = workload.kind == "container" and not (task.is_finished or task.is_outside or workload.is_suspended)
+    is_watched = workload.kind == "container" and task.uses_volumes and not (task.is_finished or workload.is_suspended)
     problem = networks.check_attached(workload) if is_watched else ""
     # When a program exits, its veths vanish before its task knows the exit code.
     return "" if problem and task.pid and not has_namespaces(find_proc_folder(task.pid)) else problem

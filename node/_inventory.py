@@ -9,11 +9,10 @@ import time
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
-from ..client import Entry, Workload
+from ..client import JournalEntry, Workload, revision_of
 from ..errors import InputError, Internal, NotFound, PermissionDenied
 from ..models.manager import Manager
 from ..rules import parse_gwid
-from .system._workload import revision_in, since_in
 from .trust._store import Origin, Text
 from .trust._verify import Trust
 
@@ -34,7 +33,7 @@ class Inventory:
         self._connections = 0  # how many the client had opened at the last report
         self._discarded: set[Origin] = set()
 
-    def report(self, entries: Iterable[Entry]) -> None:
+    def report(self, entries: Iterable[JournalEntry]) -> None:
         """Report if that is due, or if the client has connected again: the server may have been restored meanwhile."""
         connections: int = getattr(self._manager, "connections_opened", 0)  # a manager in this process has none
         if time.monotonic() < self._due and connections == self._connections:
@@ -52,7 +51,7 @@ class Inventory:
         self._connections = connections
         self._due = time.monotonic() + (_INTERVAL if is_settled else _RECOVERY_INTERVAL)
 
-    def list_discarded(self, entries: Iterable[Entry]) -> list[Workload]:
+    def list_discarded(self, entries: Iterable[JournalEntry]) -> list[Workload]:
         """Return the forgotten workloads that the operator has discarded, as a poll lists deletions."""
         if not self._discarded:
             return []
@@ -61,7 +60,7 @@ class Inventory:
         discarded = [entry for origin in sorted(self._discarded) for entry in reservations.get(origin, ())]
         return [schema.convert({**entry.workload, "to_delete": True}) for entry in discarded]
 
-    def _send(self, reservations: dict[Origin, list[Entry]]) -> bool:
+    def _send(self, reservations: dict[Origin, list[JournalEntry]]) -> bool:
         """Send the list, and the texts that the server asks for. Return whether it lacks nothing."""
         texts = {origin: self._trust.get_text(origin) for origin in reservations}
         summaries = {origin: _summarize(origin, text) for origin, text in texts.items()}
@@ -74,7 +73,7 @@ class Inventory:
         self._discarded = {origin for origin in reservations if origin.reservation_id in reply.discarded}
         return not reply.forgotten
 
-    def _describe(self, origin: Origin, text: Text, entries: Sequence[Entry]) -> dict[str, object]:
+    def _describe(self, origin: Origin, text: Text, entries: Sequence[JournalEntry]) -> dict[str, object]:
         """Return what the server needs to store a reservation again."""
         return {
             "json": text.json,
@@ -85,8 +84,8 @@ class Inventory:
         }
 
 
-def group_by_reservation(entries: Iterable[Entry]) -> dict[Origin, list[Entry]]:
-    reservations = defaultdict[Origin, list[Entry]](list)
+def group_by_reservation(entries: Iterable[JournalEntry]) -> dict[Origin, list[JournalEntry]]:
+    reservations = defaultdict[Origin, list[JournalEntry]](list)
     for entry in entries:
         workload = entry.workload
         if entry.is_verified and entry.state != "deleted" and workload["user"].isdecimal():
@@ -105,11 +104,11 @@ def _summarize(origin: Origin, text: Text) -> dict[str, object]:
     }
 
 
-def _describe_version(entry: Entry, text: Text) -> dict[str, int]:
+def _describe_version(entry: JournalEntry, text: Text) -> dict[str, int]:
     """Return the latest version that the node has taken of a workload."""
     content = (entry.wanted or entry.workload)["content"]
-    revision = revision_in(content)
-    if since_in(content) != entry.newest:  # it was rolled back, and the journal lacks the number of what failed
+    revision = revision_of(content, "number")
+    if revision_of(content) != entry.newest:  # it was rolled back, and the journal lacks the number of what failed
         revision = text.number
     workload_id = parse_gwid(entry.workload["workload_id"]).workload_id
     return {"workload_id": workload_id, "revision": revision, "since": entry.newest}

@@ -2,15 +2,14 @@
 
 from collections.abc import Mapping
 
-from ..client import Entry
+from ..client import JournalEntry, revision_of
 from ..rules import WorkloadKind, options_in
 from .backups._app import App
 from .backups._manifest import GoodVersion
-from .system._workload import revision_in, since_in
 from .trust._verify import Trust
 
 
-def note_versions(app: App, entries: Mapping[str, Entry], trust: Trust) -> None:
+def note_versions(app: App, entries: Mapping[str, JournalEntry], trust: Trust) -> None:
     """Give an app the versions that its snapshots describe. ``entries`` are its own, by global id."""
     versions = {}
     for gwid, entry in entries.items():
@@ -18,16 +17,16 @@ def note_versions(app: App, entries: Mapping[str, Entry], trust: Trust) -> None:
         if is_gone or not entry.has_run or WorkloadKind(entry.workload["type"]) is WorkloadKind.network:
             continue
         content = entry.workload["content"]
-        since = since_in(content)
+        since = revision_of(content)
         is_behind = entry.is_spared or since != entry.asked
         text = None
         if is_behind and not options_in(content).backup:
             text = trust.find_version_text(gwid, since)
-        versions[gwid] = GoodVersion(since, revision_in(content), text)
+        versions[gwid] = GoodVersion(since, revision_of(content, "number"), text)
     app.versions = versions
 
 
-def note_cancelled_restore(app: App, entries: Mapping[str, Entry]) -> None:
+def note_cancelled_restore(app: App, entries: Mapping[str, JournalEntry]) -> None:
     """End a restore whose revision the agent has cancelled, so that nothing waits for it."""
     backup = entries.get(app.revision.backup_id)
     restore = app.pending

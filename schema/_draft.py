@@ -37,7 +37,7 @@ _NO_TABLE = 'a model file holds one table per schema, with its url in quotes: ["
 _NO_STRING = "the value is the text of an expression, such as '(I)' or '\"\" (S)'"
 
 
-class Entry(msgspec.Struct, frozen=True):
+class SchemaLine(msgspec.Struct, frozen=True):
     """One line of a schema: a property, or a directive such as ``@acl = false``."""
 
     key: str
@@ -53,7 +53,7 @@ class Draft(msgspec.Struct, eq=False):
     source: str
     line: int
     help: str
-    entries: list[Entry] = []
+    entries: list[SchemaLine] = []
 
     @property
     def url(self) -> str:
@@ -125,7 +125,7 @@ def read_text_form(text: str, source: str, *, url: str = "", lines_before: int =
             message = "is before the first @url line"
             path = field_name(key)
         else:
-            drafts[-1].entries.append(Entry(key, value, comments_at(lines, number), source_line))
+            drafts[-1].entries.append(SchemaLine(key, value, comments_at(lines, number), source_line))
             continue
         problems.append(Problem(message, path, source, source_line))
     return drafts[1:] if url and len(drafts) > 1 and not drafts[0].entries else drafts, problems
@@ -229,7 +229,7 @@ def _read_toml(text: str, source: str) -> Read:
         for key, value in table.items():
             path = f"{url}.{key}"
             if isinstance(value, str):
-                entries.append(Entry(key, value, toml.comments(path), toml.line(path)))
+                entries.append(SchemaLine(key, value, toml.comments(path), toml.line(path)))
             else:
                 problems.append(Problem(_NO_STRING, f"{field_name(url)}.{field_name(key)}", source, toml.line(path)))
         drafts.append(Draft(url, source, toml.line(url), toml.comments(url), entries))

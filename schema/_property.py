@@ -13,7 +13,7 @@ from msgspec import UNSET, to_builtins
 
 from ..errors import Problem
 from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, brief, checked_text, field_name, near_miss, shown
-from ._draft import Draft, Entry
+from ._draft import Draft, SchemaLine
 from ._kinds import SCALARS, EnumerationKind, Kind, hooked_type
 
 _ITEM = re.compile(r"""\s*+(?:"([^"]*)"\s*+|'([^']*)'\s*+|([^,"']*))(?:,|$)""")  # a comma in quotes does not separate
@@ -236,7 +236,7 @@ def read_property(name: str, expression: str) -> Property:
         kind.url = url
         return kind
 
-    return _read_property(Entry(name, expression, "", 0), name, "", objects_of)
+    return _read_property(SchemaLine(name, expression, "", 0), name, "", objects_of)
 
 
 def _split_key(key: str) -> tuple[int | None, str, str]:
@@ -248,7 +248,7 @@ def _split_key(key: str) -> tuple[int | None, str, str]:
     return None if ordinal is None else int(ordinal), name.rstrip(), unique or index
 
 
-def _read_property(entry: Entry, name: str, index: str, objects_of: ObjectsOf) -> Property:
+def _read_property(entry: SchemaLine, name: str, index: str, objects_of: ObjectsOf) -> Property:
     _check_name(name)
     if read_expression(entry.value).type.endswith(_OBJECTS):
         return _make_property(entry, name, index, objects_of)
@@ -256,12 +256,12 @@ def _read_property(entry: Entry, name: str, index: str, objects_of: ObjectsOf) -
 
 
 @lru_cache(4096)
-def _shared_property(entry: Entry, name: str, index: str) -> Property:
+def _shared_property(entry: SchemaLine, name: str, index: str) -> Property:
     """Return a property that refers to no other schema. It is the same in every registry, so it is cached."""
     return _make_property(entry, name, index, None)
 
 
-def _make_property(entry: Entry, name: str, index: str, objects_of: ObjectsOf | None) -> Property:
+def _make_property(entry: SchemaLine, name: str, index: str, objects_of: ObjectsOf | None) -> Property:
     expression = read_expression(entry.value)
     kind = _make_kind(expression.type or _inferred(expression), expression, name, objects_of)
     if expression.reference and not kind.url:

@@ -106,7 +106,7 @@ class Container(msgspec.Struct, rename="pascal"):
 
     @property
     def starts_at_boot(self) -> bool:
-        """Whether the next boot starts it, even if she has stopped it."""
+        """Whether the next boot starts it, even if it has been stopped."""
         return bool((self.host_config.get("RestartPolicy") or {}).get("Name") == "always")
 
 
@@ -172,7 +172,7 @@ class Engine:
         if mount.name:
             return False
         if self._is_local:
-            with suppress(OSError):  # Docker can enter folders that she cannot
+            with suppress(OSError):  # Docker can enter folders that this user cannot
                 return stat.S_ISREG(Path(mount.source).stat().st_mode)
         with suppress(Unavailable), open_archive(self.build_reader(container, mount, is_file=True)) as chunks:
             names = {posixpath.basename(path) for path in (mount.source, mount.destination)}
@@ -287,13 +287,13 @@ def open_archive(command: list[str]) -> Iterator[Iterator[bytes]]:
 def _is_gone(path: Path) -> bool:
     try:
         path.stat()
-    except OSError as error:  # Docker can enter folders that she cannot
+    except OSError as error:  # Docker can enter folders that this user cannot
         return isinstance(error, FileNotFoundError)
     return False
 
 
 def _variables() -> dict[str, str]:
-    """Return the environment without her key and her passphrase."""
+    """Return the environment without the customer's key and passphrase."""
     return {name: text for name, text in os.environ.items() if not name.startswith("WORKLOADMANAGER_")}
 
 

@@ -153,7 +153,7 @@ class _Move:
             self._apply(change)
 
     def _ask(self, change: drafts.Change, reason: str) -> None:
-        """Show a revision of the copy that can cost more than she has agreed to."""
+        """Show a revision of the copy that can cost more than the customer has agreed to."""
         plan = make_planner(self.context, change.present).plan(change, reason)
         self.context.on_event(FurtherPlan(plan.summary, plan))
         self.context.on_event(Question("Sign it?"))
@@ -293,7 +293,7 @@ class _Move:
         return drafts.find_repository(self.context.manager, self.context.keys, self.old_id)
 
     def _read(self, reservation_id: int) -> drafts.RevisionBase:
-        """Return a reservation that she has signed. She sees none of the revisions that are built on it."""
+        """Return a reservation that the customer has signed. She sees none of the revisions that are built on it."""
         context = self.context
         for key in context.keys:
             base = drafts.read_present(context.manager, reservation_id, drafts.Customer(context.customer.tid, key))

@@ -21,37 +21,37 @@ _NAME = "workloadmanager.bcdb"
 _CHUNK_SIZE = 64 * 1024
 
 
-class Entry(msgspec.Struct, array_like=True, frozen=True):
+class ArchiveEntry(msgspec.Struct, array_like=True, frozen=True):
     """One stored item. Its tag, the first element in the archive, is its kind."""
 
 
-class ReservationEntry(Entry, frozen=True, tag="reservation"):
+class ReservationEntry(ArchiveEntry, frozen=True, tag="reservation"):
     record: Record
 
 
-class HistoryEntry(Entry, frozen=True, tag="history"):
+class HistoryEntry(ArchiveEntry, frozen=True, tag="history"):
     reservation_id: int
     entry: bytes
 
 
-class PendingEntry(Entry, frozen=True, tag="pending"):
+class PendingEntry(ArchiveEntry, frozen=True, tag="pending"):
     node_id: str
     reservation_id: int
     workload_id: int
 
 
-class SignatureEntry(Entry, frozen=True, tag="signature"):
+class SignatureEntry(ArchiveEntry, frozen=True, tag="signature"):
     tid: int
     digest: bytes
     use: SignatureUse
 
 
-class CounterEntry(Entry, frozen=True, tag="counter"):
+class CounterEntry(ArchiveEntry, frozen=True, tag="counter"):
     name: str
     value: int
 
 
-class DocumentEntry(Entry, frozen=True, tag="document"):
+class DocumentEntry(ArchiveEntry, frozen=True, tag="document"):
     collection: str
     key: Key
     body: bytes
@@ -59,7 +59,7 @@ class DocumentEntry(Entry, frozen=True, tag="document"):
     indexed: dict[str, Key]
 
 
-KeyedEntry = tuple[tuple[int, bytes], Entry]
+KeyedEntry = tuple[tuple[int, bytes], ArchiveEntry]
 """A pair of sort key and entry. The sort key is the number of the entry's kind, and its key in the table."""
 
 
@@ -121,7 +121,7 @@ def write_archive(
     return counts.total()
 
 
-def read_archive(stream: BinaryIO, store: Callable[[Entry], object], progress: Progress | None = None) -> int:
+def read_archive(stream: BinaryIO, store: Callable[[ArchiveEntry], object], progress: Progress | None = None) -> int:
     """Read an archive, call a function with each entry, and return how many there were."""
     counts = Counter[str]()
     for entry in counted(_entries(stream, counts), progress):
@@ -132,7 +132,7 @@ def read_archive(stream: BinaryIO, store: Callable[[Entry], object], progress: P
     return counts.total()
 
 
-def _entries(stream: BinaryIO, counts: Counter[str]) -> Iterator[Entry]:
+def _entries(stream: BinaryIO, counts: Counter[str]) -> Iterator[ArchiveEntry]:
     """Yield the entries of an archive, and count them. Raise `InputError` for an invalid header or end marker."""
     objects = _objects(stream)
     try:
@@ -149,7 +149,7 @@ def _entries(stream: BinaryIO, counts: Counter[str]) -> Iterator[Entry]:
         raise InputError(f"the archive has {theirs}; this version reads {ours}")
     for unpacked, digest in objects:
         try:
-            entry: Entry | _End = msgspec.convert(unpacked, _Any, builtin_types=(bytes,))
+            entry: ArchiveEntry | _End = msgspec.convert(unpacked, _Any, builtin_types=(bytes,))
         except msgspec.ValidationError as error:
             raise InputError(f"the archive has an invalid entry: {error}") from error
         if not isinstance(entry, _End):
@@ -188,7 +188,7 @@ def _objects(stream: BinaryIO) -> Iterator[tuple[object, bytes]]:
         raise InputError("the archive is cut short: its end is missing")
 
 
-def store_entry(transaction: Transaction, entry: Entry) -> None:
+def store_entry(transaction: Transaction, entry: ArchiveEntry) -> None:
     """Store an entry; raises `Conflict` or `InputError` if it contradicts what was stored before."""
     match entry:
         case ReservationEntry(record):

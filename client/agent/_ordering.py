@@ -6,7 +6,7 @@ from graphlib import CycleError, TopologicalSorter
 
 from ...rules import parse_gwid
 from ._content import is_backup, is_stopped, name_of, needs_of, volumes_of
-from ._journal import Entry
+from ._journal import JournalEntry
 from ._reports import read_reported_phase
 from ._types import InProgress, Phase, Workload, revision_of
 from ._workload import TrackedWorkload
@@ -92,7 +92,7 @@ def _wait_for_earlier_users(workload: Workload, siblings: Iterable[TrackedWorklo
             raise InProgress(f"waiting for {name_of(content) or other.gwid} to leave its volume")
 
 
-def _volumes_being_released(entry: Entry) -> set[str]:
+def _volumes_being_released(entry: JournalEntry) -> set[str]:
     """Return the volumes that a container's change takes away, unless that change may itself wait for others."""
     if entry.wanted is None:
         return set()
@@ -125,6 +125,6 @@ def _wait_for_dependencies(workload: Workload, siblings: Iterable[TrackedWorkloa
             raise InProgress(f"waiting for {name} to complete")
 
 
-def _is_done(entry: Entry) -> bool:
+def _is_done(entry: JournalEntry) -> bool:
     data = json.loads(entry.data_json or "null")
     return isinstance(data, dict) and bool(data.get("done"))

@@ -7,7 +7,7 @@ from ...errors import Overloaded, Unavailable, in_words
 from ...rules import parse_gwid, with_fields
 from ...schema import to_dict
 from ._content import is_backup
-from ._journal import Entry
+from ._journal import JournalEntry
 from ._ordering import hold_back, in_processing_order
 from ._preparing import has_not_begun, prepare_together
 from ._reports import Reports, logger
@@ -129,7 +129,7 @@ class Reconciler:
             if gwid in self._journal.workloads and (gwid not in self._leaving or tracked.entry.is_spared):
                 tracked.advance()
 
-    def _track(self, entry: Entry) -> TrackedWorkload:
+    def _track(self, entry: JournalEntry) -> TrackedWorkload:
         return TrackedWorkload(entry, self._callbacks, self._reports, self._gate)
 
     def _forget(self, gwid: str) -> None:
@@ -198,7 +198,7 @@ class Reconciler:
         entry = self._journal.workloads.get(gwid)
         if entry is None:
             if gwid not in self._tracked or self._tracked[gwid].entry.workload != to_dict(workload):
-                self._tracked[gwid] = self._track(Entry(to_dict(workload), "failed", newest=since, asked=since))
+                self._tracked[gwid] = self._track(JournalEntry(to_dict(workload), "failed", newest=since, asked=since))
                 self._reports.settled.discard(gwid)
         elif entry.state == "deleted":
             return
@@ -214,7 +214,7 @@ class Reconciler:
         since = revision_of(polled.content)
         entry = self._journal.workloads.get(gwid)
         if entry is None and refusal:
-            self._tracked[gwid] = self._track(Entry(to_dict(polled), "failed"))
+            self._tracked[gwid] = self._track(JournalEntry(to_dict(polled), "failed"))
         elif entry is None or entry.state == "deleted" or (entry.is_verified and self._callbacks.change is None):
             return
         tracked = self._tracked[gwid]
@@ -239,7 +239,7 @@ class Reconciler:
         elif self._try("deleted", self._callbacks.delete, workload):
             logger.info("workload %s is deleted", gwid)
             self._forget(gwid)
-            self._tracked[gwid] = tracked = self._track(Entry(to_dict(workload), "deleted"))
+            self._tracked[gwid] = tracked = self._track(JournalEntry(to_dict(workload), "deleted"))
             self._reports.round.deleted.append(gwid)
             self._reports.record(tracked.entry, "deleted")
 

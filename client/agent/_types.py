@@ -9,6 +9,7 @@ from ...rules import embedded_text
 from ...schema import Enumeration, brief
 
 MAX_MESSAGE_LENGTH = 1000  # characters in the message of a result
+_WITHOUT_REVISION = {"number": 1, "since": 0, "current": 0}  # until the first change, the server sends none
 
 
 class Workload(Protocol):
@@ -48,7 +49,7 @@ class StartFailed(RuntimeError):
 
 
 class Phase(Enum):
-    """The in-memory state of a workload. The steps of a revision are in its `Entry`, to survive the agent."""
+    """The in-memory state of a workload. The steps of a revision are in its `JournalEntry`, to survive the agent."""
 
     NEW = auto()  # the first attempt of its version has no outcome yet
     RESTORING = auto()  # it ran before an agent restart, a revision or one of many exits; it has not failed yet
@@ -90,10 +91,10 @@ class Callbacks:
 
 
 def revision_of(content: Mapping[str, Any], name: str = "since") -> int:
-    """Return ``since``, ``number`` or ``current`` of the revision in the content of a workload; 0 if it has none."""
+    """Return ``since``, ``number`` or ``current`` of the revision in the content of a workload."""
     revision = content.get("revision")
-    value = revision.get(name) if isinstance(revision, Mapping) else 0
-    return value if type(value) is int else 0
+    value = revision.get(name) if isinstance(revision, Mapping) else None
+    return value if type(value) is int else _WITHOUT_REVISION[name]
 
 
 def workload_from(data: Mapping[str, Any]) -> Workload:

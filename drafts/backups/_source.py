@@ -158,7 +158,7 @@ def _find_latest_repository(app: ReservationWithStatus, points: Sequence[Point])
 
 
 def _refuse_ended_store(manager: Manager, tid: int, repository: Repository) -> None:
-    """Refuse a repository whose store has ended, before she signs anything that would wait for it."""
+    """Refuse a repository whose store has ended, before anything is signed that would wait for it."""
     if store := find_store_of(manager, tid, repository.url):
         store.check_not_ended()
     elif repository.destination.is_store:

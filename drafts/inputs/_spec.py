@@ -36,7 +36,7 @@ class WorkloadSpec:
         index: its position there.
         fields: the fields of its model that the customer gave. A container has its public names under ``publish``.
         names: its name, followed by others that it may have in a running reservation.
-        stated: which of ``cpu``, ``memory`` and ``size`` she gave. A revision keeps the others.
+        stated: which of ``cpu``, ``memory`` and ``size`` the customer gave. A revision keeps the others.
         secrets: the plaintexts to seal, by variable for a container, and else by field. None is one that is missing.
         needs: the variables and files that it depends on.
         group: workloads with the same number get the same node, unless they name one.
@@ -72,16 +72,16 @@ class Spec:
     Attributes:
         workloads: in the order in which they get their ids.
         terms: the other fields of ``data_reservation``, such as the expiry and the co-signers.
-        name: that of the reservation; empty if she gave none.
+        name: that of the reservation; empty if none was given.
         customer_tid: the customer that it names; 0 if it names none.
         replaces: the id of the reservation whose name it shares, after a move or a restore.
-        sharing: the folders of her own server that she shares; None if she has not named any, nor said ``none``.
-        listed_options: the list ``options``, if she wrote one in the API's form.
+        sharing: the shared folders of the server; None if the customer has not named any, nor said ``none``.
+        listed_options: the list ``options``, if the customer wrote one in the API's form.
         omits_unsealable: whether secrets for a node without a known key are left out, and not refused.
         problems: the errors that its reader found. The invalid fields are left out.
         remarks: notes and warnings for the customer.
         sealed: the result of `describe_sealed`.
-        locate: finds what she wrote for a path of the reservation.
+        locate: finds what the customer wrote for a path of the reservation.
     """
 
     workloads: Sequence[WorkloadSpec] = ()

@@ -265,4 +265,4 @@ class App:
 
 def is_quiet(task: Task) -> bool:
     """Return whether a container's task has no program, and would have to be admitted to touch a volume."""
-    return task.is_outside or (task.is_finished and task.state == "ok")
+    return not task.uses_volumes or (task.is_finished and task.state == "ok")

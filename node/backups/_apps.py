@@ -126,7 +126,7 @@ class Apps:
         for app in apps:
             if runs and not task.workload.is_suspended:
                 app.record(is_new=False, rest=None)
-        return not task.is_outside
+        return task.uses_volumes
 
     def _try_entry(self, task: Task, apps: list[App], *, runs: bool) -> bool:
         """Return whether the wait is over. The lock of the tasks is held, so no restore overlooks an entry."""
@@ -139,7 +139,7 @@ class Apps:
             if task.status != (state, obstacle):
                 task.set(state, obstacle)
             return False
-        task.is_outside = False
+        task.uses_volumes = True
         return True
 
     def _has_folders(self, origin: Origin) -> bool:

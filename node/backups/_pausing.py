@@ -66,8 +66,8 @@ def pause_users(app: App, tasks: Tasks, lifecycle: ContainerLifecycle) -> None:
 
 
 def _pause(lifecycle: ContainerLifecycle, earlier: list[Task], task: Task) -> None:
-    task.wait_until(lambda: all(each.is_outside or each.is_finished or each.has_started for each in earlier))
+    task.wait_until(lambda: all(each.has_started or each.is_finished or not each.uses_volumes for each in earlier))
     lifecycle.stop(task)
-    task.is_outside = True
+    task.uses_volumes = False
     task.set("pending")
     lifecycle.run_container(task)

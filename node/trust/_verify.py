@@ -61,7 +61,7 @@ class Trust:
             Unavailable: the server or the disk does not answer now.
         """
         origin = _origin_of(workload.workload_id, workload.user, workload.created)
-        stamp, current = _revision_in(workload.content)
+        stamp, current = _check_revision(workload.content)
         with self._store.transaction():
             text = self._store.text(origin)
         # A restored server can reuse a revision number for a new text, which then has a later time.
@@ -269,7 +269,7 @@ def _origin_of(gwid: str, user: str, created: int) -> Origin:
     return Origin(parsed.reservation_id, int(user), created)
 
 
-def _revision_in(content: Mapping[str, Any]) -> tuple[rules.Stamp, int]:
+def _check_revision(content: Mapping[str, Any]) -> tuple[rules.Stamp, int]:
     """Return the revision that last changed a workload, and the current one, as the server reports them."""
     given = content.get("revision") or {"number": 1, "since": 0, "current": 1}
     numbers = [given.get(name) for name in ("number", "since", "current")] if isinstance(given, Mapping) else [None]

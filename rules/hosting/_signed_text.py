@@ -70,7 +70,7 @@ class Extras(msgspec.Struct, frozen=True):
 class Sharing(msgspec.Struct, frozen=True):
     """What a text says about the folders of its customer's own server."""
 
-    share: tuple[str, ...] = ()  # those that she has shared; a later mount in one of them is shared, too
+    share: tuple[str, ...] = ()  # those that the customer shares; a later mount in one of them is shared, too
     missing_folders: Mapping[str, Mapping[str, str]] = {}  # those left on an earlier server, by service and mount point
 
     def list_missing(self) -> list[str]:

@@ -157,7 +157,7 @@ class Consent(msgspec.Struct, frozen=True, array_like=True):
     """A standing signature for renewals."""
 
     number: int  # it rises with each signature of its signer
-    until: int  # the latest end that she agrees to; 0 if she has withdrawn
+    until: int  # the latest end that the signer agrees to; 0 after a withdrawal
     signature: str
 
 

@@ -46,7 +46,7 @@ _GIVE_WORK = (NextAction.deploy.name, NextAction.delete.name)
 _TAKE_WORK = ("set_workload_result", "workload_deleted", ASSUMED)
 
 
-class Event(NamedTuple):
+class StreamEvent(NamedTuple):
     """An event, and the objects that it concerns.
 
     Its name is ``reservation``, ``work`` (the queue of a node changed), ``node`` (a node went offline or polls again)
@@ -60,7 +60,7 @@ class Event(NamedTuple):
     node_ids: tuple[str, ...] = ()
 
 
-REFRESH = Event("refresh")
+REFRESH = StreamEvent("refresh")
 
 
 class EventLog:
@@ -74,11 +74,11 @@ class EventLog:
         self._context = context
         self._stopping = stopping
         self._position = 0  # in the store's feed: events exist up to here
-        self._latest: deque[Event] = deque(maxlen=_MAX_EVENTS)
+        self._latest: deque[StreamEvent] = deque(maxlen=_MAX_EVENTS)
         self._published = asyncio.Event()
         self._offline = frozenset[str]()
 
-    def after(self, number: int) -> list[Event]:
+    def after(self, number: int) -> list[StreamEvent]:
         """Return the events after a number, oldest first, or a single refresh if they are no longer buffered."""
         new = self.number - number
         return list(islice(reversed(self._latest), new))[::-1] if 0 <= new <= len(self._latest) else [REFRESH]
@@ -121,7 +121,7 @@ class EventLog:
                 self._published = asyncio.Event()
         self._published.set()
 
-    def _make(self) -> Sequence[Event]:
+    def _make(self) -> Sequence[StreamEvent]:
         """Return the events since the last call."""
         feed = self._context.feed
         changes = feed.after(self._position)
@@ -135,7 +135,7 @@ class EventLog:
             self._position = changes[-1].number
         return events
 
-    def _of_reservations(self, reader: Reader, changes: Iterable[Happened]) -> Iterator[Event]:
+    def _of_reservations(self, reader: Reader, changes: Iterable[Happened]) -> Iterator[StreamEvent]:
         """Yield the changes of reservations, then the queue lengths of the nodes that they affect."""
         wanted = sorted({each.reservation_id for each in changes} - {ELSEWHERE})
         records = {record.id: record for record in reader.get_each(wanted)}
@@ -154,7 +154,7 @@ class EventLog:
         for node_id in nodes:
             yield _of_node("work", node_id, waiting=reader.count_pending(node_id))
 
-    def _offline_changes(self) -> Iterator[Event]:
+    def _offline_changes(self) -> Iterator[StreamEvent]:
         """Yield an event for each node that went offline, or polls again, since the last call."""
         silences = self._context.meters.polls.seconds_since_poll()
         offline = frozenset(node_id for silence, node_id in silences if silence > OFFLINE_AFTER)
@@ -163,7 +163,7 @@ class EventLog:
         self._offline = offline
 
 
-def _of_reservation(record: Record, entry: Any) -> Event:  # noqa: ANN401 - an object of a model
+def _of_reservation(record: Record, entry: Any) -> StreamEvent:  # noqa: ANN401 - an object of a model
     data = {
         "id": record.id,
         "call": entry.call,
@@ -172,11 +172,11 @@ def _of_reservation(record: Record, entry: Any) -> Event:  # noqa: ANN401 - an o
         "to": entry.to_state,
         "at": to_human(entry)["epoch"],
     }
-    return Event("reservation", msgspec.json.encode(data), record.id, record.customer_tid, record.node_ids)
+    return StreamEvent("reservation", msgspec.json.encode(data), record.id, record.customer_tid, record.node_ids)
 
 
-def _of_node(name: str, node_id: str, **fields: int) -> Event:
-    return Event(name, msgspec.json.encode({"node_id": node_id, **fields}), node_ids=(node_id,))
+def _of_node(name: str, node_id: str, **fields: int) -> StreamEvent:
+    return StreamEvent(name, msgspec.json.encode({"node_id": node_id, **fields}), node_ids=(node_id,))
 
 
 class Subscription(NamedTuple):
@@ -187,7 +187,7 @@ class Subscription(NamedTuple):
     node_id: str = ""
     customer_tid: int = 0
 
-    def matches(self, event: Event) -> bool:
+    def matches(self, event: StreamEvent) -> bool:
         """Return whether an event matches. Only some callers see events that concern only nodes."""
         if event is REFRESH:
             return True

@@ -100,7 +100,7 @@ def _build_command(page: PageRequest, case: Case, obstacle: str) -> PageData:
 
 
 def _describe_earlier(page: PageRequest, case: Case, backup: BackupStatus) -> PageData | None:
-    """Return the command that lists the snapshots in an app's other repositories, which only her key opens."""
+    """Return the command that lists the snapshots in an app's other repositories, which need the customer's key."""
     if not (backup.earlier or case.terms.replaces):
         return None
     return page.command(f"backup list {case.reservation.id}", case.reservation.customer_tid)

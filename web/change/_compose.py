@@ -43,7 +43,7 @@ class _FileForm:
 
     Attributes:
         errors: the validation errors by field id.
-        questions: the name, the value and the label of each tick that she has to set to go on.
+        questions: the name, the value and the label of each tick that the customer has to set to go on.
     """
 
     def __init__(self, planner: apps.Planner, given: QueryParams) -> None:

@@ -375,7 +375,7 @@ def _new_price(page: PageRequest, ahead: Case, farmer: int) -> list[str]:
 
 
 def _signers_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, farmer: int) -> Iterator[_Signer]:
-    """Yield the signers of a revision. ``tid`` signs now; ``farmer`` equals it if she signs as a farmer."""
+    """Yield the signers of a revision. ``tid`` signs now; ``farmer`` equals it for a farmer's signature."""
     customer = ahead.reservation.customer_tid
     consent = rules.quorum(ahead, Purpose.change)
     you = _Signer("wait", "You" if tid == page.caller.tid else page.person(tid), "now")

@@ -58,7 +58,7 @@ class Earlier:
     Attributes:
         id: its number.
         name: what its customer calls it.
-        own_copies: her own copies of its sealed values.
+        own_copies: the customer's own copies of its sealed values.
     """
 
     def __init__(self, page: PageRequest, reservation_id: int) -> None:

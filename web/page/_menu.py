@@ -20,7 +20,7 @@ FARMERS_TASKS = frozenset(
 """The tasks that Farm lists. Apps has all others."""
 
 
-class Entry(NamedTuple):
+class MenuEntry(NamedTuple):
     """A page in the menu."""
 
     path: str
@@ -32,8 +32,8 @@ class Entry(NamedTuple):
 class Menu(NamedTuple):
     """The main menu, and the pages under Grid."""
 
-    main: list[Entry]
-    grid: list[Entry]
+    main: list[MenuEntry]
+    grid: list[MenuEntry]
 
 
 def menu_of(page: PageRequest) -> Menu:
@@ -42,17 +42,17 @@ def menu_of(page: PageRequest) -> Menu:
     of_apps = sum(each.number for each in page.tasks) - of_farm
     order, farm = ("New app", "Machines") if page.has_private_farm else ("Order", "Farm")
     main, grid = plain_menu(page, of_apps, page.attention.urgent, order)
-    return Menu([Entry("/farm", farm, "node", of_farm), *main] if page.is_farmer else main, grid)
+    return Menu([MenuEntry("/farm", farm, "node", of_farm), *main] if page.is_farmer else main, grid)
 
 
 def plain_menu(page: PageRequest, of_apps: int = 0, urgent: int = 0, order: str = "Order") -> Menu:
     """Return the menu without making a call, so that an error page can have it."""
-    main = [Entry("/order", order, "plus"), Entry("/now", "Grid", "network")]
+    main = [MenuEntry("/order", order, "plus"), MenuEntry("/now", "Grid", "network")]
     grid = [
-        Entry("/now", "Now", number=urgent),
-        Entry("/reservations", "Reservations"),
-        Entry("/nodes", "Nodes"),
-        Entry("/people", "People"),
-        *([Entry("/health-checks", "Health")] if page.sees_nodes else []),
+        MenuEntry("/now", "Now", number=urgent),
+        MenuEntry("/reservations", "Reservations"),
+        MenuEntry("/nodes", "Nodes"),
+        MenuEntry("/people", "People"),
+        *([MenuEntry("/health-checks", "Health")] if page.sees_nodes else []),
     ]
-    return Menu([Entry("/apps", "Apps", "container", of_apps), *main] if page.caller.tid else main, grid)
+    return Menu([MenuEntry("/apps", "Apps", "container", of_apps), *main] if page.caller.tid else main, grid)

@@ -56,7 +56,7 @@ def ask_to_open(session: Session, needs: Needs, question: str, *, choice: bool |
         choice = True
     if choice:
         try:
-            open_blockages(read_blockages(session, needs))  # rules can have moved while she read the question
+            open_blockages(read_blockages(session, needs))  # rules can have moved while the question was open
         except RuntimeError as error:
             raise Unavailable(f"the firewall cannot be opened: {printable(str(error))}") from error
         session.note("They are added, and come back after each reboot.")

@@ -41,7 +41,7 @@ class Shares:
                     self._listed[share] = part
 
     def look_at(self, service: Service, target: str, written: str, *, has_variable: bool) -> None:
-        """Decide whether a mount is shared. One that is keeps its folder, from whichever computer she deploys."""
+        """Decide whether a mount is shared. One that is keeps its folder, from whichever computer it is deployed."""
         place = find_place(self._reader, written)
         present = self._reader.deployed.folders.get(service.name, {}).get(target, "")
         is_kept = self._is_shared(present)
@@ -84,7 +84,7 @@ def advise_sharing(reader: Reader, written: str, what: str) -> str:
 
 
 def _may_mean(written: str, folder: str) -> bool:
-    """Return whether a source can be some folder of the server, if the project or her home were elsewhere."""
+    """Return whether a source can be some folder of the server, if the project or the home folder were elsewhere."""
     if written.startswith("/"):
         return written == folder
     return written in (".", "..") or folder.endswith(f"/{_START.sub('', written)}")
