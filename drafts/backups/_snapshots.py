@@ -11,6 +11,7 @@ from ...common.words import DAY, moment
 from ...errors import InputError, NotFound, printable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision, StatusSnapshot
+from ...rules.reservation._backups import find_last_sound
 from ..revisions._base import Version
 from ._lineage import list_line
 from ._store import list_stores
@@ -22,6 +23,10 @@ class Point(NamedTuple):
     snapshot: StatusSnapshot
     url: str  # of its repository
     reservation_id: int  # 0 if the repository itself has listed it
+
+    @property
+    def failed_update(self) -> int:
+        return self.snapshot.failed_update
 
 
 def list_points(manager: Manager, app: ReservationWithStatus) -> list[Point]:
@@ -96,11 +101,11 @@ def choose_point(points: Sequence[Point], at: str, now: int) -> Point:
     if at == "latest":
         return points[-1]
     if not at:
-        sound = [point for point in points if not point.snapshot.failed_update]
-        if not sound:
+        sound = find_last_sound(points)
+        if sound is None:
             message = "each snapshot has what a failed update has left; name one, or give latest"
             raise NotFound(message, path="--at", next_step="backup list")
-        return sound[-1]
+        return sound
     if re.fullmatch("[0-9a-f]{8,64}", at):
         matching = [point for point in points if point.snapshot.snapshot_id.startswith(at)]
         if not matching:

@@ -8,6 +8,7 @@ from ...common.words import moment, time_left
 from ...models.replies import ReservationWithStatus
 from ...rules import options_of, parse_gwid
 from ...rules.hosting._signed_text import NEEDS_SNAPSHOT, append_field
+from ...rules.reservation._backups import find_last_sound
 from ...rules.reservation._reports import read_backup_report
 from ...rules.status._backups import is_failed_backup
 from ...rules.status._earlier_versions import runs_earlier_version
@@ -65,11 +66,10 @@ def lacks_snapshot(app: ReservationWithStatus) -> bool:
 
 def describe_last_snapshot(app: ReservationWithStatus, now: int) -> str:
     """Return the sentence that names the way back of an update without a snapshot."""
-    sound = [snapshot for snapshot in app.status.backup.snapshots if not snapshot.failed_update]
-    if not sound:
+    last = find_last_sound(app.status.backup.snapshots)
+    if last is None:
         return "There is no earlier snapshot to go back to."
-    last = sound[-1].time
-    return f"The way back is then the snapshot of {moment(last)}, which is {time_left(now - last)} old."
+    return f"The way back is then the snapshot of {moment(last.time)}, which is {time_left(now - last.time)} old."
 
 
 def _is_down(app: ReservationWithStatus) -> bool:

@@ -12,6 +12,7 @@ import msgspec
 from ...client import InProgress
 from ...common.words import HOUR
 from ...rules import Snapshot
+from ...rules.reservation._backups import find_last_sound
 from ...rules.status._updates import UpdateReport, WayBack, list_writable_shares
 from ..system._exits import load_runs
 from ..system._migrations import identify_program, load_migrations
@@ -72,8 +73,8 @@ def skip_snapshot(app: App, update: Update, reason: str) -> None:
         app.notify()
         return
     snapshots = [snapshot for history in app.state.histories.values() for snapshot in history.list_restorable()]
-    sound = [snapshot for snapshot in snapshots if not snapshot.failed_update]
-    _record_update(app, update, max(sound, key=lambda snapshot: snapshot.time, default=None), is_saved=False)
+    snapshots.sort(key=lambda snapshot: snapshot.time)
+    _record_update(app, update, find_last_sound(snapshots), is_saved=False)
 
 
 def _record_update(app: App, update: Update, way_back: Snapshot | None, *, is_saved: bool) -> None:

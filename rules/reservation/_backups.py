@@ -6,7 +6,8 @@ An app with backups has one more container, with restic and the option ``backup`
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from typing import Protocol, TypeVar
 
 import msgspec
 
@@ -58,6 +59,19 @@ class Snapshot(msgspec.Struct, frozen=True, omit_defaults=True):
     sizes: dict[str, int] = {}  # the GiB for the volumes that have outgrown their sizes in a pool, by their folders
     before: int = 0  # the revision with new images that waited for it
     failed_update: int = 0  # the revision whose update had run on its data, and had not succeeded
+
+
+class _Marked(Protocol):
+    @property
+    def failed_update(self) -> int: ...
+
+
+_AnySnapshot = TypeVar("_AnySnapshot", bound=_Marked)
+
+
+def find_last_sound(snapshots: Sequence[_AnySnapshot]) -> _AnySnapshot | None:
+    """Return the last of some snapshots whose data no failed update has touched."""
+    return next((snapshot for snapshot in reversed(snapshots) if not snapshot.failed_update), None)
 
 
 class BackupReport(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -9,6 +9,7 @@ from ...actors import sees_secrets
 from ...common.words import size
 from ...errors import Conflict, InputError, PermissionDenied, WorkloadManagerError
 from ...rules import BackupStatus, Case, NextAction, Snapshot
+from ...rules.reservation._backups import find_last_sound
 from ...rules.reservation._suspensions import is_wholly_suspended
 from ...rules.status._updates import find_way_back
 from ..change._page import about, changeable, make_planner, may_change
@@ -70,8 +71,8 @@ def describe_refusal(error: WorkloadManagerError) -> str:
 
 def _find_default(case: Case, backup: BackupStatus) -> str:
     """Return the id of the snapshot that a bare ``restore`` takes."""
-    sound = [snapshot.id for snapshot in backup.snapshots if not snapshot.failed_update]
-    return find_way_back(rules.statuses_of(case), case.reservation.results) or (sound[-1] if sound else "")
+    sound = find_last_sound(backup.snapshots)
+    return find_way_back(rules.statuses_of(case), case.reservation.results) or (sound.id if sound else "")
 
 
 def _get_settings(case: Case) -> rules.Backup | None:
