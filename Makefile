@@ -176,7 +176,7 @@ costs: install  ## send each call and form REQUESTS extreme requests of each sor
 	$(BIN)/pytest -s trials/costs --requests $(or $(REQUESTS),20) --connections 16000 --flood-seconds $(or $(SECONDS),60) $(ARGUMENTS)
 
 data: install  ## do STEPS ordinary things to apps on real NODES, which must lose no record; as root
-	$(TEST) -n $(or $(NODES),4) trials/data --data-steps $(or $(STEPS),1000) $(ARGUMENTS)
+	TEST_SHORTCUTS=1 $(TEST) -n $(or $(NODES),4) trials/data --data-steps $(or $(STEPS),1000) $(ARGUMENTS)
 
 soak: install  ## compare STEPS random calls with a model of the rules
 	$(TEST) trials/histories --steps $(or $(STEPS),1000000) $(ARGUMENTS)
