@@ -96,13 +96,13 @@ def main() -> int:
             summary.append(f"{name}: skipped: {reason}")
             print(f"\n{summary[-1]}", flush=True)
             continue
-        run = f"{rounds} rounds, {time.monotonic() - begun:,.0f} s"
+        run = f"{time.monotonic() - begun:,.0f} s"
         if has_failed:
             run += ", **failed** before its end"
         missed = sum(not row.holds for row in rows)
         if has_failed or missed:
             status = 1
-        summary.append(f"{name}: {run}; {missed} of {len(rows)} rows missed")
+        summary.append(f"{name}: {rounds} rounds, {run}; {missed} of {len(rows)} rows missed")
         _print_tables(name, rows)
         print(f"\n{summary[-1]}", flush=True)
         if chosen.docs:

@@ -106,7 +106,7 @@ def list_modules(introduction: str, purposes: dict[str, str]) -> str:
 def section(name: str) -> str:
     """Return the section of one module."""
     module = public_module(name)
-    sources = (".rules", ".configuration", ".launcher", name)
+    sources = (".rules", ".common.configuration", ".launcher", name)
     values = {key: text for source in sources for key, text in explained_values(public_module(source)).items()}
     rows = []
     for public in sorted(module.__all__):
@@ -126,14 +126,25 @@ def section(name: str) -> str:
     return "\n".join((*lines, *rows, ""))
 
 
+def link_known_reply(name: str, text: str, first_calls: dict[str, str]) -> str:
+    """Return the docstring of a call with a link in place of a reply that an earlier call has, too."""
+    block = re.search(r"(?s)```out\n.*?```", text)
+    if block is None:
+        return text
+    first = first_calls.setdefault(block[0], name)
+    return text if first == name else text.replace(block[0], f"It replies as [`{first}`](#{first}) does.")
+
+
 def calls() -> Iterator[str]:
     """Yield a section for each of the eleven calls, and a table of the others."""
     directory = public_module(".directory")
     rows = []
+    first_calls: dict[str, str] = {}  # by their block of the reply
     for name, actor in {**CALLS, **directory.DIRECTORY_CALLS, **directory.PHONEBOOK_CALLS}.items():
         text = re.sub("(?<!`)``(?!`)", "`", inspect.getdoc(actor) or "")
         path = actor.__module__.removeprefix("workloadmanager.").replace(".", "/")
         if path == f"actors/{name}":
+            text = link_known_reply(name, text, first_calls)
             text = text.replace("```in\n", "```toml\n# arguments\n").replace("```out\n", "```toml\n# reply\n")
             usage = f"wm.{name}({', '.join(call_of(actor).positional)})"
             yield f"## `{name}`\n\n`{usage}`\n\n{text}\n"
