@@ -12,6 +12,7 @@ from collections.abc import Iterable, Sequence
 from ..client import JournalEntry, Workload, revision_of
 from ..errors import InputError, Internal, NotFound, PermissionDenied
 from ..models.manager import Manager
+from ..models.replies import InventoryReply
 from ..rules import parse_gwid
 from .trust._store import Origin, Text
 from .trust._verify import Trust
@@ -33,14 +34,19 @@ class Inventory:
         self._connections = 0  # how many the client had opened at the last report
         self._discarded: set[Origin] = set()
 
-    def report(self, entries: Iterable[JournalEntry]) -> None:
-        """Report if that is due, or if the client has connected again: the server may have been restored meanwhile."""
+    def report(self, entries: Iterable[JournalEntry]) -> InventoryReply | None:
+        """Report if that is due, or if the client has connected again: the server may have been restored meanwhile.
+
+        Return the reply, if there is one.
+        """
         connections: int = getattr(self._manager, "connections_opened", 0)  # a manager in this process has none
         if time.monotonic() < self._due and connections == self._connections:
-            return
+            return None
         self._discarded = set()
+        reply = None
         try:
-            is_settled = self._send(group_by_reservation(entries))
+            reply = self._send(group_by_reservation(entries))
+            is_settled = not reply.forgotten
         except PermissionDenied:
             is_settled = False
         except NotFound:  # an older server lacks this call
@@ -50,6 +56,7 @@ class Inventory:
             is_settled = True
         self._connections = connections
         self._due = time.monotonic() + (_INTERVAL if is_settled else _RECOVERY_INTERVAL)
+        return reply
 
     def list_discarded(self, entries: Iterable[JournalEntry]) -> list[Workload]:
         """Return the forgotten workloads that the operator has discarded, as a poll lists deletions."""
@@ -60,8 +67,8 @@ class Inventory:
         discarded = [entry for origin in sorted(self._discarded) for entry in reservations.get(origin, ())]
         return [schema.convert({**entry.workload, "to_delete": True}) for entry in discarded]
 
-    def _send(self, reservations: dict[Origin, list[JournalEntry]]) -> bool:
-        """Send the list, and the texts that the server asks for. Return whether it lacks nothing."""
+    def _send(self, reservations: dict[Origin, list[JournalEntry]]) -> InventoryReply:
+        """Send the list, and the texts that the server asks for. Return its reply to the list."""
         texts = {origin: self._trust.get_text(origin) for origin in reservations}
         summaries = {origin: _summarize(origin, text) for origin, text in texts.items()}
         reply = self._manager.recovery_report(node_id=self._node_id, reservations=[*summaries.values()])
@@ -71,7 +78,7 @@ class Inventory:
                 listed = summaries | {origin: whole}
                 self._manager.recovery_report(node_id=self._node_id, reservations=[*listed.values()])
         self._discarded = {origin for origin in reservations if origin.reservation_id in reply.discarded}
-        return not reply.forgotten
+        return reply
 
     def _describe(self, origin: Origin, text: Text, entries: Sequence[JournalEntry]) -> dict[str, object]:
         """Return what the server needs to store a reservation again."""

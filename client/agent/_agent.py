@@ -14,9 +14,9 @@ from ...models.calls import CallMethods
 from ...schema import shown
 from ._journal import Journal
 from ._long_poll import LongPoll
-from ._reconciler import Reconciler, reservation_of
+from ._reconciler import Reconciler
 from ._reports import Reports, logger
-from ._types import Callbacks, Changes, Round, Workload, revision_of
+from ._types import Callbacks, Changes, Round, Workload, reservation_of, revision_of
 
 _MAX_BACKOFF = 60.0  # seconds
 _BUSY_INTERVAL = 0.5  # seconds between two rounds while something is in progress

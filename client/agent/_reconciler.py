@@ -4,14 +4,14 @@ from collections import defaultdict
 from collections.abc import Callable, Collection
 
 from ...errors import Overloaded, Unavailable, in_words
-from ...rules import parse_gwid, with_fields
+from ...rules import with_fields
 from ...schema import to_dict
 from ._content import is_backup
 from ._journal import JournalEntry
 from ._ordering import hold_back, in_processing_order
 from ._preparing import has_not_begun, prepare_together
 from ._reports import Reports, logger
-from ._types import Callbacks, InProgress, Workload, error_message, revision_of, workload_from
+from ._types import Callbacks, InProgress, Workload, error_message, reservation_of, revision_of, workload_from
 from ._workload import TrackedWorkload
 
 _OLDER_VERSION = "the node has had a later version than the server has now, and takes no older one; sign a new revision"
@@ -271,8 +271,3 @@ def _without_suspension(workload: Workload) -> Workload:
         return workload
     content = {name: value for name, value in workload.content.items() if name != "suspended"}
     return with_fields(workload, content=content)
-
-
-def reservation_of(gwid: str) -> int:
-    """Return the reservation id in a global workload id."""
-    return parse_gwid(gwid).reservation_id

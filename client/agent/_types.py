@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, Protocol, cast
 
-from ...rules import embedded_text
+from ...rules import embedded_text, parse_gwid
 from ...schema import Enumeration, brief
 
 MAX_MESSAGE_LENGTH = 1000  # characters in the message of a result
@@ -88,6 +88,11 @@ class Callbacks:
     verify: Callable[[Workload], Workload]
     prepare: Callable[[Workload | None, Workload], object] | None
     before_changes: Callable[[Changes], None]
+
+
+def reservation_of(gwid: str) -> int:
+    """Return the reservation id in a global workload id."""
+    return parse_gwid(gwid).reservation_id
 
 
 def revision_of(content: Mapping[str, Any], name: str = "since") -> int:

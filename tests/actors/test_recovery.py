@@ -160,6 +160,15 @@ def test_a_node_that_reports_after_the_confirmation_still_protects_its_revision(
     assert app.change(app.edited(4, environment={})).number == 4
 
 
+def test_a_node_can_tell_each_restore_from_the_one_before_also_after_its_confirmation(world, restore, tmp_path):
+    seen = [report(world).restored_id]
+    for name in ("first", "second"):
+        restore(world.content(), tmp_path / name)
+        world.manager.recovery_confirm()
+        seen.append(report(world).restored_id)
+    assert 0 == seen[0] < seen[1] < seen[2]
+
+
 def test_the_ids_that_a_restore_skips_are_not_logged_as_reservations_to_upgrade(world, restore, caplog):
     restore(world.content())
     assert "upgrading" not in caplog.text

@@ -72,6 +72,22 @@ def test_the_operator_adopts_one_forgotten_app_and_discards_another(grid, operat
 
 
 @pytest.mark.long
+def test_a_restored_server_gets_the_results_that_it_has_lost_of_the_apps_that_it_knows(grid, operate):
+    here = grid()
+    (node,) = here.nodes
+    check = {"test": ["CMD", "test", "!", "-e", "/ill"], "interval": 1, "retries": 1}
+    container = here.container(node, options={"healthcheck": check})
+    reservation = here.wait(here.order(networks=[here.network(node)], containers=[container]))
+    here.inside(reservation, 2, "touch /ill")
+    until(lambda: here.status(reservation)["2"] == "error", "the failed health check")
+    here.world.manager.store.backup(here.folder / "night")
+    here.inside(reservation, 2, "rm /ill")
+    here.wait(reservation)
+    restore_server(here, operate)
+    here.wait(reservation)
+
+
+@pytest.mark.long
 def test_a_database_that_has_moved_since_the_backup_ends_as_one_copy_with_all_its_rows(grid, operate):
     choir = Ledger(grid(0), "--trial-time", "1")
     here = choir.grid
