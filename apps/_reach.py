@@ -18,6 +18,7 @@ from ..rules.hosting._signed_text import read_awaits_data
 from ..rules.status._reach import describe_reach
 
 _OTHER_PORT = "write another port of the server into its line of ports"
+_NEW_ADDRESSES = "Its addresses are new. Restart a neighbour that looks its names up only once, as nginx does."
 
 
 def review_order(manager: Manager, tid: int, text: str) -> list[str]:
@@ -26,6 +27,8 @@ def review_order(manager: Manager, tid: int, text: str) -> list[str]:
     services = _list_services(version)
     neighbours = _find_neighbours(manager, tid, services, version.name)
     warnings = _check_ports(manager, services, neighbours)
+    if any(_select_near(network, services, neighbours) for network in _list_networks(services)):
+        warnings.append(_NEW_ADDRESSES)
     return [*_describe_services(services, neighbours), *warnings]
 
 

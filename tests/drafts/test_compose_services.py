@@ -188,6 +188,7 @@ def test_what_works_otherwise_than_in_docker_gets_a_note_with_its_line(fields):
         ("networks: {default: {ipv4_address: 10.0.0.2}}", "by its name"),
         ("extends: {service: other}", "docker compose config"),
         ("volumes_from: [other]", "both services"),
+        ("external_links: ['pg-db-1:db']", "--join NETWORK"),
         ("deploy: {replicas: 3}", "copy the service"),
         ("scale: 0", "profile"),
         ("platform: windows/amd64", "Linux"),

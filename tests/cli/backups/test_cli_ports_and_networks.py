@@ -124,6 +124,12 @@ def test_a_new_member_goes_to_its_neighbours_and_plans_name_clashes_and_heirs(ch
         assert "the name db then leads to reservation 3 (wiki)" in choir.ask(f"{command} --dry-run")
 
 
+def test_only_the_plan_of_a_new_neighbour_says_that_a_proxy_has_to_be_restarted(choir):
+    assert "as nginx does" in choir.sign("up --name wiki --join backend")
+    assert "as nginx does" not in choir.sign("up --name wiki --force-recreate")
+    assert "as nginx does" not in choir.ask("up --name alone --dry-run")
+
+
 def test_a_copy_gets_nothing_and_a_moved_app_keeps_its_networks_but_not_its_neighbours(choir):
     assert "it is not in backend" in choir.sign("restore choir --name trial --node north")
     assert read_reach(choir.north, 3) == NEITHER
