@@ -106,7 +106,7 @@ def main() -> int:
         _print_tables(name, rows)
         print(f"\n{summary[-1]}", flush=True)
         if chosen.docs:
-            page = with_results(PAGE.read_text(encoding="utf-8"), name, rows, f"{machine}, {run}")
+            page = with_results(PAGE.read_text(encoding="utf-8"), name, rows, machine, run)
             PAGE.write_text(page, encoding="utf-8")
     if len(summary) > 1:
         print("\nAll benchmarks:", *summary, sep="\n  ")
