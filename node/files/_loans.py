@@ -16,6 +16,7 @@ import msgspec
 
 from ...common.private_files import replace_private_file
 from ...rules import find_mountpoint
+from ...rules.hosting._data_layout import LOG_SUFFIXES
 from ..containers._arguments import list_single_files, normal_path
 from ..containers._volume_anonymous import path_of, unmounted_volumes
 from ..containers._volume_populate import open_folder, path_to
@@ -61,11 +62,20 @@ class Loan(msgspec.Struct, frozen=True):
 
 
 def list_databases(workload: LocalWorkload) -> dict[str, str]:
-    """Return the volumes of the single files that a container can write to, by mount point."""
+    """Return the volumes of the single files that a container can write to, by mount point.
+
+    A file whose log is mounted, too, is left out: that log has its home, and replacing it would detach its mount.
+    """
     options = workload.options
     writable = list_single_files(options) - set(map(normal_path, options.read_only))
     mounts = {normal_path(each["mountpoint"]): each["volume_id"] for each in workload.spec.get("volumes", ())}
-    return {path: gwid for path, gwid in mounts.items() if path in writable and _has_short_name(path)}
+    mountpoints = {*mounts, *map(normal_path, options.folders)}
+    return {
+        path: gwid
+        for path, gwid in mounts.items()
+        if path in writable and _has_short_name(path)
+        if mountpoints.isdisjoint(path + suffix for suffix in LOG_SUFFIXES)
+    }
 
 
 def _has_short_name(path: str) -> bool:

@@ -274,6 +274,26 @@ def test_no_row_is_lost_if_the_agent_is_killed_throughout_an_update_and_a_restor
     notes.check_restored(before, after)
 
 
+def test_a_log_that_is_mounted_itself_keeps_its_rows_through_a_stop_an_update_and_a_restore(grid):
+    notes = Notes(grid(0))
+    mounts = [f"./web.db{suffix}:/app/app.db{suffix}" for suffix in ("-wal", "-shm")]
+    for suffix in ("", "-wal", "-shm"):
+        (notes.home / f"web.db{suffix}").touch()
+    notes.describe("web", mounts=mounts)
+    notes.type(f"up --yes {notes.backup}")
+    notes.check()
+    notes.type("stop choir --yes")
+    notes.type("start choir --yes")
+    notes.check_printed()
+    notes.describe("web", image="rows:2", mounts=mounts)
+    notes.type("up --yes")
+    notes.check_printed()
+    assert "/app/app.db-wal" in notes.inside("web", "cat", "/proc/self/mounts")
+    snapshot, before, after = notes.back_up()
+    notes.type(f"restore choir --yes --at {snapshot}")
+    notes.check_restored(before, after)
+
+
 def test_a_file_and_a_folder_that_take_turns_at_one_path_each_keep_their_own_log(grid):
     notes = Notes(grid(0))
     histories = {"folder": set(), "file": set()}
