@@ -30,7 +30,7 @@ from ..uploads._loading import UploadedImages
 from ._pull_backoff import PullBackoff
 from ._pull_meter import UNPACKING, PullMeter
 from ._pull_overlap import UNKNOWN_LAYER, Disturbed, RunningPulls
-from ._registries import NO_SPACE, PULL_TIMEOUT, NotServed, Registries, full_name, is_out_of_space, split_name
+from ._registries import NO_SPACE, PULL_TIMEOUT, NotServed, Pulled, Registries, full_name, is_out_of_space, split_name
 
 logger = logging.getLogger(__name__)
 
@@ -208,16 +208,16 @@ class Images:
         self, task: Task, workload: LocalWorkload, record: Record, name: str, login: RegistryLogin | None
     ) -> Image:
         for _ in range(_PULL_ATTEMPTS):
-            image_id = self._fetch(task, record.image, name, login)
+            pulled = self._fetch(task, record.image, name, login)
             if parse_pull(task.status[1]):  # its last bytes would stay until the container starts
                 task.set("pending", UNPACKING.format(name))
             self._storage.sync()
-            if image := self._pin(workload, record, image_id, name):
+            if image := self._pin(workload, record, pulled, name):
                 return image
         raise RuntimeError("it was removed from the node meanwhile")
 
-    def _fetch(self, task: Task, pinned: Image | None, name: str, login: RegistryLogin | None) -> str:
-        """Pull an image, or copy it from its code volume or the farmer's podman, and return its id."""
+    def _fetch(self, task: Task, pinned: Image | None, name: str, login: RegistryLogin | None) -> Pulled:
+        """Pull an image, or copy it from its code volume or the farmer's podman."""
         free_before = self._storage.free_share()
         meter = PullMeter(name, time.monotonic())
 
@@ -229,11 +229,11 @@ class Images:
                 task.set("pending", message)
 
         if is_uploaded(name):
-            return self._load_upload(task, read_image_digest(name), watch)
+            return Pulled(self._load_upload(task, read_image_digest(name), watch))
         is_farmers = name.startswith(_LOCAL) or task.workload.kind == "zdb"
         if is_farmers or pinned:
             if found := self._farmers.inspect("image", pinned.id if pinned else name):
-                return self._copy_from_farmer(found["Id"], watch)
+                return Pulled(self._copy_from_farmer(found["Id"], watch))
             if name.startswith(_LOCAL):
                 raise NotServed("the farmer of this node has not built it")
         if digest := pinned.digest if pinned else name.partition("@")[2]:
@@ -267,10 +267,10 @@ class Images:
                 raise RuntimeError(NO_SPACE) from error
             raise
 
-    def _pin(self, workload: LocalWorkload, record: Record, image_id: str, name: str) -> Image | None:
+    def _pin(self, workload: LocalWorkload, record: Record, pulled: Pulled, name: str) -> Image | None:
         """Pin an image in a container's record. Return None if the image was removed since its pull."""
         with self._lock:
-            found = self._podman.inspect("image", image_id)
+            found = self._podman.inspect("image", pulled.image_id)
             if found is None:
                 return None
             if found["Architecture"] not in ("", ARCHITECTURE, _ALSO_RUNS.get(ARCHITECTURE)):
@@ -278,8 +278,8 @@ class Images:
             if unsafe := [each for each in found.get("Annotations") or () if each.startswith(_UNSAFE_ANNOTATIONS)]:
                 raise RuntimeError(f"its annotation {unsafe[0]} asks for privileges on the node")
             digest = record.image.digest if record.image else name.partition("@")[2]
-            if digest:
-                found["Digest"] = digest
+            shown = found.get("Digest") or ""
+            found["Digest"] = digest or self._storage.choose_digest(found["Id"], shown, pulled.digest)
             if check := _read_healthcheck(self._storage.image_config(found["Id"])):
                 found["Healthcheck"] = check
             record.image = image_from(found)

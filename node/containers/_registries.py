@@ -16,6 +16,7 @@ from fnmatch import fnmatch
 from functools import cached_property, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import NamedTuple
 from urllib.parse import urlsplit
 
 import msgspec
@@ -83,6 +84,11 @@ def split_name(name: str) -> tuple[str, str]:
     return f"{parent}/{leaf}", digest or tag
 
 
+class Pulled(NamedTuple):
+    image_id: str
+    digest: str = ""  # as the registry has told it, if the image was there already
+
+
 class Registries:
     """Pulls from registries. ``allowed`` lists the hosts in the LAN that customers may pull from."""
 
@@ -91,8 +97,8 @@ class Registries:
         self._allowed = allowed
         self._proxies = {name: text for name, text in os.environ.items() if name.upper() in _PROXIES}
 
-    def pull(self, name: str, login: RegistryLogin | None, watch: Callable[[], None], meter: PullMeter) -> str:
-        """Pull an image, given its full name, and return its id. If ``watch`` raises, the pull is killed.
+    def pull(self, name: str, login: RegistryLogin | None, watch: Callable[[], None], meter: PullMeter) -> Pulled:
+        """Pull an image, given its full name. If ``watch`` raises, the pull is killed.
 
         Raises:
             NotServed: the registry cannot be reached, or refuses.
@@ -108,34 +114,36 @@ class Registries:
             env = {**(self._storage.podman.env or {}), **self._proxies, **python_variables()}
             env |= {"TMPDIR": folder, "REGISTRY_AUTH_FILE": f"{folder}/auth.json"}
             run_filtered = partial(run, env=env, gid=gid, watch=watch)
-            if image_id := self._find_unchanged(name, login, run_filtered):
-                return image_id
+            if unchanged := self._find_unchanged(name, login, run_filtered):
+                return unchanged
             try:
                 with closing(Terminal(meter.read_line)) as terminal:
                     pull = ("podman", "pull", "--", f"docker://{name}")
-                    return run_filtered(*pull, timeout=PULL_TIMEOUT, terminal=terminal).split()[-1]
+                    return Pulled(run_filtered(*pull, timeout=PULL_TIMEOUT, terminal=terminal).split()[-1])
             except RuntimeError as error:
                 raise self._reword(error, registry, lan) from error
 
-    def _find_unchanged(self, name: str, login: RegistryLogin | None, run_filtered: Callable[..., str]) -> str:
-        """Return the id of a stored image if the registry still serves it to this login under that name, or "".
+    def _find_unchanged(
+        self, name: str, login: RegistryLogin | None, run_filtered: Callable[..., str]
+    ) -> Pulled | None:
+        """Return a stored image if the registry still serves it to this login under that name.
 
         This takes a HEAD request. podman would fetch the manifest, which Docker Hub counts as a pull.
         """
         stored = self._storage.podman.inspect("image", name)
         if stored is None:
-            return ""
+            return None
         repository, tag = split_name(name)
         if (source := self._source(repository)) is None:
-            return ""
+            return None
         question = msgspec.json.encode((*source, login, tag)).decode()
         try:
             digest = run_filtered(
                 sys.executable, "-P", "-m", image_registry.__name__, stdin=question, timeout=QUERY_TIMEOUT
             )
         except RuntimeError:  # the pull says why
-            return ""
-        return str(stored["Id"]) if f"{repository}@{digest}" in (stored["RepoDigests"] or ()) else ""
+            return None
+        return Pulled(stored["Id"], digest) if f"{repository}@{digest}" in (stored["RepoDigests"] or ()) else None
 
     def _source(self, repository: str) -> tuple[str, str] | None:
         """Return the origin and the path from which podman pulls a repository; None if only podman can tell."""

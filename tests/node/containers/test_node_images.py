@@ -114,6 +114,18 @@ def test_a_moved_tag_reaches_new_reservations_and_never_those_that_run(here, sta
 
 
 @pytest.mark.long
+def test_an_image_that_came_by_another_way_before_has_the_digest_that_its_own_registry_knows(here, start):
+    """A rollback and a restore pull that digest."""
+    original = site("one image")
+    converted = replace(original, media_type=OCI_MANIFEST)
+    here.registry.push("example/original:1", original)
+    here.registry.push("example/converted:1", converted)
+    names = ("original", "converted", "original", "converted")
+    reservations = [here.wait(start(f"docker://docker.io/example/{name}:1")) for name in names]
+    assert [here.report(each)["image_digest"] for each in reservations] == [original.digest, converted.digest] * 2
+
+
+@pytest.mark.long
 def test_an_image_that_the_node_has_costs_no_pull(here, start):
     image = here.registry.push("example/popular:1", site("popular"))
     here.wait(start(image))
