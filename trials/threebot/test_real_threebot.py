@@ -248,9 +248,13 @@ def protect_store(bot):
         bot.sandbox.run("umount", bot.store)
 
 
-@contextmanager
 def remove_module(bot, name):
     (folder,) = bot.sandbox.home.glob(f"3bot/lib/*/site-packages/{name}")
+    return remove_folder(bot, folder)
+
+
+@contextmanager
+def remove_folder(bot, folder):
     removed = folder.rename(bot.sandbox.home / "removed")
     try:
         yield
@@ -260,7 +264,8 @@ def remove_module(bot, name):
 
 OBSTACLES = {
     "taken port": (take_port, "8901"),
-    "locked store": (lock_store, "has locked the store ~/grid"),
+    "locked store": (lock_store, "has locked the store .*/grid"),
+    "missing store": (lambda bot: remove_folder(bot, bot.store), "/grid is missing"),
     "read-only store": (protect_store, "(?i:read-only)"),
     "missing library": (lambda bot: remove_module(bot, "pykka"), "No module named 'pykka'"),
     "missing package": (lambda bot: remove_module(bot, "workloadmanager"), "No module named 'workloadmanager'"),
@@ -280,6 +285,12 @@ class TestInside(BothWays):
         opened.run("server.packages.get('workloads').stop()")
         assert not opened.run("value = handle.running")
         expect_refusal(opened, "^500: the workload manager is stopped")
+
+    def test_a_new_store_is_made_when_the_package_is_added_also_to_a_stopped_3bot(self, bot):
+        bot.stop()
+        bot.add(**{**OPEN, "store": "~/new/grid"})
+        bot.start()
+        assert list_ids(bot.call_by_http) == []
 
     def test_it_serves_further_addresses_and_stays_closed(self, bot):
         bot.add(store="~/grid", gedis={"listen": ["tcp://127.0.0.1:8902"]}, http="127.0.0.1:8900")
