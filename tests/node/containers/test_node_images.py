@@ -126,6 +126,14 @@ def test_an_image_that_came_by_another_way_before_has_the_digest_that_its_own_re
 
 
 @pytest.mark.long
+def test_an_image_for_several_processors_has_the_digest_of_their_list_each_time(here, start):
+    image = site("for all")
+    digest = here.registry.push_for_platforms("example/everywhere:1", replace(image, architecture="s390x"), image)
+    reservations = [here.wait(start("docker://docker.io/example/everywhere:1")) for _ in range(2)]
+    assert [here.report(each)["image_digest"] for each in reservations] == [digest, digest]
+
+
+@pytest.mark.long
 def test_an_image_that_the_node_has_costs_no_pull(here, start):
     image = here.registry.push("example/popular:1", site("popular"))
     here.wait(start(image))

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 from ..waiting import TIMEOUT, until
 from .hosts import FAR, NEAR
-from .images import MANIFEST
+from .images import MANIFEST, digest_of
 
 PORT = 5000
 HUB, PRIVATE, FAULTY, NEIGHBOUR = f"{FAR}.5", f"{FAR}.6", f"{FAR}.7", f"{NEAR}.8"
@@ -63,6 +63,19 @@ class Registry:
                 assert self._ask("PUT", f"{upload.path}?{upload.query}&digest={digest}", blob).status == 201
         assert self._ask("PUT", f"/v2/{repository}/manifests/{tag}", image.manifest, image.media_type).status == 201
         return f"docker://{self.name}/{name}"
+
+    def push_for_platforms(self, name, *images):
+        """Publish a list with an image for each processor, as Docker Hub has them. Return the digest of the list."""
+        repository, tag = name.split(":")
+        entries = []
+        for image in images:
+            self.push(f"{repository}:{image.architecture}", image)
+            entry = {"mediaType": image.media_type, "size": len(image.manifest), "digest": image.digest}
+            entries.append({**entry, "platform": {"architecture": image.architecture, "os": "linux"}})
+        kind = "application/vnd.docker.distribution.manifest.list.v2+json"
+        listing = json.dumps({"schemaVersion": 2, "mediaType": kind, "manifests": entries}).encode()
+        assert self._ask("PUT", f"/v2/{repository}/manifests/{tag}", listing, kind).status == 201
+        return digest_of(listing)
 
     @contextmanager
     def lacking(self, repository):
