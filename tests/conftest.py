@@ -22,7 +22,7 @@ from workloadmanager.schema import Registry
 from workloadmanager.signing import Key
 
 REPOSITORY = Path(__file__).resolve().parent.parent
-FAILING = REPOSITORY / "tests/support/failing"
+FAILING = REPOSITORY / "tests/support/programs/failing"
 """Its programs keep the quick tests away from the containers of whoever runs them."""
 FIRST_ON_PATH = pytest.StashKey()
 

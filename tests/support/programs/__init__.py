@@ -1,4 +1,4 @@
-"""What becomes of a test for which this machine lacks something."""
+"""What becomes of a test for which this machine lacks something. ``failing`` has stand-ins that always fail."""
 
 import os
 import shutil
