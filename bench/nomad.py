@@ -152,9 +152,10 @@ def measure_nomad(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
         ours = partial(_measure_round, our_process, our_port)
         theirs = partial(_measure_round, their_process, their_port)
         registrations = take_turns(rounds, partial(ours, orders.make_reservation), partial(theirs, orders.make_job))
-        get_job = partial(theirs, partial(_make_read, "/v1/job/job{}"))
-        reads = take_turns(rounds, partial(ours, partial(_make_read, f"{RESERVATION}?status=false")), get_job)
-        status_reads = take_turns(rounds, partial(ours, partial(_make_read, RESERVATION)), get_job)
+        get_reservations = partial(_measure_reads, ours, f"{RESERVATION}?status=false", RESERVATION)
+        both_reads = take_turns(rounds, get_reservations, partial(_measure_reads, theirs, "/v1/job/job{}"))
+    reads = [(plain, their) for (plain, _), (their,) in both_reads]
+    status_reads = [(with_status, their) for (_, with_status), (their,) in both_reads]
     found = [(our.processor, their.processor) for our, their in registrations]
     yield compared(f"register, processor time of the server (Nomad {version})", found, "≤ 1.9", table="nomad")
     found = [(our.processor, their.processor) for our, their in reads]
@@ -163,6 +164,11 @@ def measure_nomad(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     yield compared("the same, elapsed time", found, "≤ 3.3", table="nomad")
     found = [(our.processor, their.processor) for our, their in status_reads]
     yield compared_without_bar("get by id with its status, processor time of the server", found, table="nomad")
+
+
+def _measure_reads(measure: Callable[[Callable[[], Request]], Cost], *paths: str) -> list[Cost]:
+    """Measure a round for each path. Nomad's time varies much, so both of our reads are compared with the same one."""
+    return [measure(partial(_make_read, path)) for path in paths]
 
 
 def _make_read(path: str) -> Request:
