@@ -260,7 +260,8 @@ def test_the_figures_of_the_readme_are_those_of_the_page_on_performance():
 
     figures = [
         f"{read_rounded('register, signed, 8 callers |', 4) * 100:g} %",
-        f"{read_rounded('get by id, processor time of the server', 4):g} times",
+        f"{read_rounded('get by id with its status, processor time of the server', 4):g} times",
+        f"{read_rounded('get by id with `?status=false`, processor time of the server', 4):g} times",
         f"{read_rounded('five services until the first answer', 5):g} s",
     ]
     speed = (REPOSITORY / "README.md").read_text(encoding="utf-8").partition("## Speed")[2].partition("\n## ")[0]
