@@ -56,3 +56,9 @@ def test_going_back_from_a_failed_version_is_a_rollback_and_trying_it_again_is_n
         app.work(image_digest=NEW, reverted=is_reverted)
     assert "Revision 5 runs Rollback to revision 3" in read()
     assert read().count("Rollback to") == 1
+
+
+def test_a_service_whose_update_has_not_begun_shows_both_images(app, read):
+    app.change(app.edited(4, flist="docker://registry.example/web:4"))
+    app.work("error", "the image cannot be pulled", running_revision=3)
+    assert "Its node keeps registry.example/web:3 in place of registry.example/web:4" in read()

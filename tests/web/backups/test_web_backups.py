@@ -53,6 +53,15 @@ def test_parties_see_time_size_and_pause_and_others_only_the_age(submit):
         submit(path, who="mallory", status=403)
 
 
+def test_a_snapshot_that_a_failed_update_has_touched_is_marked_and_not_preselected(new_world, app, submit):
+    sound = make_snapshot(new_world.clock.now - 720)
+    touched_by_update = make_snapshot(new_world.clock.now - 60, failed_update=3)
+    app.report(snapshots=[sound, touched_by_update])
+    page = submit(BACKUPS)
+    assert "1 min ago · 5 GiB · revision 2, after the unfinished update to 3" in page
+    assert [mark["value"] for _, mark in page.elements if "checked" in mark] == [sound["id"]]
+
+
 def test_an_overdue_backup_is_a_task_and_its_failure_is_quoted(new_world, app, submit):
     new_world.clock.now += 3 * 3600
     app.report(failure="<b>no space</b>")
