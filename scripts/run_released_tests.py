@@ -24,7 +24,7 @@ def check_out(commit: str, folder: Path, moved: Mapping[str, str]) -> None:
     ):
         if subprocess.call(argv):  # noqa: S603
             sys.exit(f"The commit {commit} is missing. In a shallow clone, run: git fetch --unshallow")
-    for file in folder.glob("tests/**/*.py"):
+    for file in (*folder.glob("tests/**/*.py"), *folder.glob("trials/**/*.py")):  # tests import the fuzzers
         text = file.read_text("utf-8")
         for old, new in moved.items():
             text = text.replace(old, new)

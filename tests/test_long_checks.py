@@ -107,6 +107,14 @@ def test_released_tests_find_moved_names_and_may_fail_for_a_listed_reason(tmp_pa
     assert "It was wrong." in printed
 
 
+def test_released_tests_find_moved_names_in_the_trials_that_they_import(tmp_path):
+    (tmp_path / "trials").mkdir()
+    (tmp_path / "trials/target.py").write_text("from json import _decode as decode\n")
+    tests = 'import runpy\ndef test_target(): runpy.run_path("trials/target.py")\n'
+    status, printed = run_released_tests(tmp_path, f"{MOVED}[failures]", test_old=tests)
+    assert status == 0, printed
+
+
 def test_a_released_test_counts_if_it_fails_or_cannot_start_and_so_does_an_outdated_reason(tmp_path):
     settings = f'{MOVED}[failures]\n"test_old::test_good" = "Outdated."\n"test_old::test_lacking" = "No excuse."'
     tests = f"{OLD_TESTS}def test_lacking(fixture): pass\ndef test_skipped(): pytest.skip()\n"
