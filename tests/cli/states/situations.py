@@ -346,6 +346,7 @@ class SavedSituation:
 
     def __init__(self, situation):
         self._situation = situation.copy(situation.manager, Clock(situation.grid.clock.now))
+        situation.manager.store.write(lambda _: None)  # waits for the time of each poll, which is written later
         self._description = situation.describe()
         self._archive = BytesIO()
         situation.manager.store.export(self._archive)
