@@ -265,11 +265,18 @@ class RealNode(PodmanHost):
 
     def traces(self):
         """What workloads have left: containers, secrets, networks, rules, mounts, disks, files and processes."""
+        processes = self._list_foreign_processes()
         found = self.podman("ps", "--all", "--format", "{{.Names}}").split()
         found += self.podman("secret", "ls", "--quiet").split()
         found += self.run("ip", "netns").splitlines() + self.run("nft", "list", "ruleset").splitlines()
         found += [line for line in self.run("ip", "-br", "link").splitlines() if not re.match("lo|eth0", line)]
         found += self.mounts(self.folder) + self.disks()
         found += [str(path) for path in self.folder.glob("*/*")]
-        processes = self.run("ps", "-e", "-ww", "-o", "args=").splitlines()
-        return found + [line for line in processes if not _OWN_PROCESS.match(line)]
+        # An idle agent runs short commands, such as `ip route show`. What was left behind is there both times.
+        return found + [command for _, command in sorted(processes & self._list_foreign_processes())]
+
+    def _list_foreign_processes(self):
+        """Return the id and the command of each process that does not belong to an empty node."""
+        lines = self.run("ps", "-e", "-ww", "-o", "pid=,args=").splitlines()
+        processes = [line.split(maxsplit=1) for line in lines]
+        return {(number, command) for number, command in processes if not _OWN_PROCESS.match(command)}
