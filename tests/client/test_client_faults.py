@@ -5,6 +5,7 @@ import contextlib
 import os
 import signal
 import socket
+import sys
 import threading
 from contextlib import contextmanager
 
@@ -323,6 +324,29 @@ def test_an_interrupted_call_is_given_up():
             closed.set()
 
     with pretender(answer) as address, connect(address) as client:
+        with pytest.raises(KeyboardInterrupt):
+            client.reservation_list()
+        assert closed.wait(10)
+
+
+def test_a_call_that_is_interrupted_before_its_caller_waits_is_given_up():
+    """On a busy machine, the request can be on its way while the caller is still starting the call."""
+    arrived = threading.Event()
+    closed = threading.Event()
+
+    def answer(client, _):
+        arrived.set()
+        client.settimeout(10)
+        if client.recv(1) == b"":
+            closed.set()
+
+    def interrupt(frame, event, _):
+        if event == "return" and frame.f_code.co_name == "call_soon_threadsafe":
+            assert arrived.wait(10)
+            raise KeyboardInterrupt  # Python also removes a profiler that raises
+
+    with pretender(answer) as address, connect(address) as client:
+        sys.setprofile(interrupt)
         with pytest.raises(KeyboardInterrupt):
             client.reservation_list()
         assert closed.wait(10)
