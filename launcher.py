@@ -10,7 +10,8 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from .actors import Directory, Phonebook
-from .bcdb import MEMORY, is_folder
+from .bcdb import is_folder
+from .bcdb._files import MEMORY
 from .errors import Conflict, InputError, Unavailable
 from .host import (
     PackageRecord,
@@ -20,9 +21,9 @@ from .host import (
     folder_at,
     folders_of,
     read_manifest,
-    runs_in_parent,
     start_host,
 )
+from .host._handle import runs_in_parent
 from .schema import near_miss
 
 if TYPE_CHECKING:
@@ -71,7 +72,7 @@ def start(
     """
     start_server = None
     if gedis is not None or http is not None:
-        from .server import server_starter  # here, so that programs without a server start faster
+        from .server._service import server_starter  # here, so that programs without a server start faster
 
         start_server = server_starter(gedis, http)
     named = {"timeout": timeout, "map_size": map_size}

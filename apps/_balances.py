@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from .. import drafts
 from ..common.amounts import money_in
 from ..common.words import date
-from ..directory import digits_of
+from ..directory._currencies import digits_of
 from ..errors import Conflict, InputError, NotFound
 from ..models.calls import CallMethods
 from ..models.manager import Manager

@@ -7,6 +7,7 @@ from typing import Literal
 
 from .. import drafts, rules
 from ..drafts.backups._ways_back import iter_way_back_remarks
+from ..drafts.revisions._code_folders import check_code_folders, inspect_code_folders
 from ..drafts.revisions._data import add_data_plan
 from ..errors import Conflict, InputError
 from ..models.manager import Manager
@@ -60,7 +61,7 @@ class Planner:
         self._require_uploads(change)
         reach = review_change(self.manager, change)
         if self.customer:
-            change = drafts.inspect_code_folders(change, partial(list_written, self.manager, self.customer))
+            change = inspect_code_folders(change, partial(list_written, self.manager, self.customer))
         objection = self._find_objection(change)
         if objection is None:
             change = replace(change, unasked=[])
@@ -99,7 +100,7 @@ class Planner:
     def _find_objection(self, change: drafts.Change) -> Conflict | None:
         try:
             drafts.check_hidden_data(change, self.consent.hide_data)
-            drafts.check_code_folders(change, self.consent.delete_data)
+            check_code_folders(change, self.consent.delete_data)
         except Conflict as objection:
             return objection
         return None

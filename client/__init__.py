@@ -23,14 +23,7 @@ if TYPE_CHECKING:
     from ._node_logs import read_logs as read_logs  # for the command line alone
     from ._ssh import SshConnection as SshConnection  # as above
     from .agent._agent import NodeAgent
-    from .agent._journal import JournalEntry as JournalEntry  # for the node alone
-    from .agent._types import AwaitsUpload as AwaitsUpload  # for the node alone
-    from .agent._types import Changes as Changes  # for the node alone
     from .agent._types import InProgress, Round, Workload
-    from .agent._types import Late as Late  # for the node alone
-    from .agent._types import NotRunning as NotRunning  # for the node alone
-    from .agent._types import StartFailed as StartFailed  # for the node alone
-    from .agent._types import revision_of as revision_of  # for the node alone
 else:
     _LAZY_NAMES = {
         "._calls": ["is_repeatable"],
@@ -38,17 +31,10 @@ else:
         "._node_logs": ["read_logs"],
         "._ssh": ["SshConnection"],
         ".agent._agent": ["NodeAgent"],
-        ".agent._journal": ["JournalEntry"],
         ".agent._types": [
-            "AwaitsUpload",
-            "Changes",
             "InProgress",
-            "Late",
-            "NotRunning",
             "Round",
-            "StartFailed",
             "Workload",
-            "revision_of",
         ],
     }
     __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)

@@ -7,7 +7,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from functools import cache
 from typing import Any, TypeAlias
 
-from ..actors import CALLS, CallActor, Schemas, add_replies, call_of, larger_reply, schemas_of
+from ..actors import CALLS, CallActor, Schemas, call_of, larger_reply, schemas_of
+from ..actors.runtime._access import add_replies
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from ..errors import WorkloadManagerError
 from ..models import FOLDER

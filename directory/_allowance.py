@@ -9,7 +9,8 @@ from shlex import quote
 
 import msgspec
 
-from ..bcdb import HOST_PREFIX, Key, Reader, Transaction
+from ..bcdb import Key, Reader, Transaction
+from ..bcdb.tables._records import HOST_PREFIX
 from ..common.words import DAY, count
 from ..errors import Conflict
 from ._entries import AVAILABILITY, summaries_of

@@ -10,7 +10,8 @@ from typing import TypeAlias
 
 import msgspec
 
-from ..actors import Page, seed_references
+from ..actors import Page
+from ..actors.balances._references import seed_references
 from ..bcdb import Change, Key, Store, Transaction
 from ..errors import Conflict, InputError, PermissionDenied, Problem
 from ..models.documents import UserEntry

@@ -1,7 +1,8 @@
 """What a plan of `up` takes over from the running reservation: sealed values, and options that no file can set."""
 
 from ..errors import InputError, Problem
-from ..rules import BuildRecord, image_form
+from ..rules import image_form
+from ..rules.hosting._build_record import BuildRecord
 from ..rules.hosting._signed_text import Sharing, append_field
 from ._plan import Plan
 from .building._names import read_fingerprint

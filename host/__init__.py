@@ -3,10 +3,9 @@
 Programs import its public names from `workloadmanager.threebot`.
 """
 
-from ..actors import call_method
+from ..actors.runtime._methods import call_method
 from ._discovery import PackageRecord, PackageStatus, Records, Stage
 from ._handle import CONTENT_TYPE, WorkloadManager
-from ._handle import runs_in_parent as runs_in_parent  # for the launcher alone
 from ._health import (
     Check,
     Health,
@@ -20,11 +19,8 @@ from ._health import (
     space_check,
     usage_check,
 )
-from ._health import notification_checks as notification_checks  # for the doctor alone
-from ._health import proxy_check as proxy_check
 from ._manifest import folder_at, folders_of, is_package_name, read_manifest
 from ._runtime import Calls, PackageContext, Runtime, ServerFigures
-from ._start import Periodic as Periodic  # for the server alone
 from ._start import default_path, read_fields, read_settings, start_host
 from ._subscription import Event, EventsMissed, Subscription
 from ._toml_file import TomlFile

@@ -8,8 +8,9 @@ from functools import partial
 
 import msgspec
 
-from ..bcdb import HOST_PREFIX, Key, Reader, Store, Transaction
-from ..directory import preferences_in
+from ..bcdb import Key, Reader, Store, Transaction
+from ..bcdb.tables._records import HOST_PREFIX
+from ..directory._preferences import preferences_in
 from ..errors import Overloaded, PermissionDenied, Unavailable
 
 _UNPREFIXED = (

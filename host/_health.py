@@ -12,8 +12,10 @@ from typing import Any, Self
 
 import msgspec
 
-from ..actors import clock_warning, describe_recovery
-from ..bcdb import Vitals, is_folder, read_refusals
+from ..actors import clock_warning
+from ..actors.further.recovery_calls import describe_recovery
+from ..bcdb import Vitals, is_folder
+from ..bcdb._refusals import read_refusals
 from ..common.words import count, format_bytes, moment
 from ..errors import WorkloadManagerError
 from ..rules import NextAction

@@ -9,7 +9,8 @@ from typing import Any, Self
 
 from ..common.text_files import text_of
 from ..errors import InputError, Problem
-from ..schema import TomlText, near_miss, shown
+from ..schema import near_miss, shown
+from ..schema._draft import TomlText
 
 _MAX_FILE_BYTES = 2**18
 

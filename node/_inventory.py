@@ -9,7 +9,9 @@ import time
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
-from ..client import JournalEntry, Workload, revision_of
+from ..client import Workload
+from ..client.agent._journal import JournalEntry
+from ..client.agent._types import revision_of
 from ..errors import InputError, Internal, NotFound, PermissionDenied
 from ..models.manager import Manager
 from ..models.replies import InventoryReply

@@ -2,7 +2,8 @@
 
 from collections.abc import Mapping
 
-from ..client import JournalEntry, revision_of
+from ..client.agent._journal import JournalEntry
+from ..client.agent._types import revision_of
 from ..rules import WorkloadKind, options_in
 from .backups._app import App
 from .backups._manifest import GoodVersion

@@ -11,7 +11,6 @@ from ._configuration import send_test_message as send_test_message  # for the co
 from ._logs import JsonLines, TextLines, logging_to
 from ._options import Gedis, Http, Limits, read_options
 from ._service import Ready, notify, serve
-from ._service import server_starter as server_starter  # for the launcher alone
 
 __all__ = [
     "ADDRESS",

@@ -8,8 +8,9 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any, NamedTuple
 
-from ..actors import Actor, Caller, Context, Role, id_of, is_admitted
-from ..directory import MAX_NODE_ID_LENGTH
+from ..actors import Actor, Caller, Context, Role, id_of
+from ..actors.runtime._admission import is_admitted
+from ..directory._checks import MAX_NODE_ID_LENGTH
 from ..errors import InputError, NotFound, Overloaded, PermissionDenied
 from ..rules import login_bytes, verifies
 from ..schema import NOT_SET, near_miss, shown

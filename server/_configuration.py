@@ -21,7 +21,7 @@ from ..common.configuration import OPTIONS, Configuration, Option, resolved
 from ..common.extras import require_library
 from ..common.private_files import is_open_to_others
 from ..common.released import with_released
-from ..directory import address_for
+from ..directory._preferences import address_for
 from ..errors import Conflict, InputError, NotFound, Problem, Unavailable, WorkloadManagerError
 from ..host import TomlFile, default_path, folder_at, read_fields, read_manifest, read_settings
 from ..schema import near_miss, shown

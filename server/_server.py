@@ -18,11 +18,14 @@ from typing import TYPE_CHECKING, Any
 import pykka
 import uvloop
 
-from ..actors import RateLimit, catch_up, find_approved
+from ..actors import RateLimit
+from ..actors.runtime._admission import find_approved
+from ..actors.transactions._reading import catch_up
 from ..address import ENCRYPTED, HTTP, Address
 from ..common.event_loops import isolate_thread, make_loop
 from ..errors import Overloaded, Unavailable, in_words
-from ..host import Periodic, Runtime, ServerFigures, WorkloadManager, info_of
+from ..host import Runtime, ServerFigures, WorkloadManager, info_of
+from ..host._start import Periodic
 from ._access import LOGIN, WATCH, Login, Watch
 from ._budget import Slot
 from ._certificate import Certificate
@@ -356,7 +359,7 @@ def start_server(options: tuple[Gedis, Http], catch_up_timeout: float, runtime: 
     runtime.stopper.callback(server.stop)
     server.start()
     if http.listen:  # nodes are served meanwhile
-        from ..web import compile_templates
+        from ..web._routes import compile_templates
 
         failure = "the dashboard cannot read the changes"
         actor_ref = runtime.supervisor.start("_catch_up", Periodic, runtime.context, catch_up, failure, ticks=True)

@@ -10,18 +10,9 @@ from typing import Any
 
 import pykka
 
-from ..actors import (
-    CALLS,
-    Call,
-    CallActor,
-    Caller,
-    Context,
-    Role,
-    WaitingRequest,
-    call_of,
-    check_access,
-    demote_outsider,
-)
+from ..actors import CALLS, Call, CallActor, Caller, Context, Role, call_of, check_access
+from ..actors.runtime._admission import demote_outsider
+from ..actors.runtime._waiting import WaitingRequest
 from ..address import Address
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from ..errors import NotFound

@@ -6,7 +6,8 @@ from decimal import Decimal
 
 import msgspec
 
-from ...bcdb import BALANCES_LAYOUT, Reader, Transaction, bar_earlier_versions
+from ...bcdb import Reader, Transaction
+from ...bcdb.tables._archive_layout import BALANCES_LAYOUT, bar_earlier_versions
 from ...rules import Case, Posting, with_fields
 from ...rules.money._deposits import Deposit
 from ...rules.money._draws import BalanceKey, compare_draws

@@ -10,7 +10,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from ...bcdb import DERIVED_COLLECTIONS, Filter, Key, Reader, Transaction
+from ...bcdb import Filter, Key, Reader, Transaction
+from ...bcdb.tables._records import DERIVED_COLLECTIONS
 from ...errors import Problem
 from ...rules import (
     NOTHING,

@@ -8,9 +8,12 @@ from collections.abc import Iterator, Sequence
 import msgspec
 
 from ... import rules
-from ...bcdb import Reader, Transaction, read_restored_id, read_unconfirmed_id
+from ...bcdb import Reader, Transaction
+from ...bcdb._restored import read_restored_id, read_unconfirmed_id
 from ...errors import Conflict
 from ...rules import NOTHING, Case, KnownEntries, Proposal, Resources, Stamp, Verification
+from ...rules.lifecycle._recovering import INVENTORY_FEATURE
+from ...rules.reservation._signatures import verify_text
 from ..runtime._context import Context
 
 # The collections with the two parts of an `Inventory`, by node id. The second is empty outside of a recovery.
@@ -99,7 +102,7 @@ def verify_reported_text(
         return None
     changes = getattr(context.phonebook, "key_changes", lambda _: ())(tid)  # a host's own phonebook may lack them
     for key in (context.key_of(tid), *(bytes.fromhex(change.old_key) for change in changes)):
-        if verification := rules.verify_text(key, signature, text, entry.reservation_id, tid, number):
+        if verification := verify_text(key, signature, text, entry.reservation_id, tid, number):
             return verification
     return None
 
@@ -134,7 +137,7 @@ def refuse_outdated_base(context: Context, reader: Reader, case: Case, proposal:
         refuse_forgotten_name(context, reader, case.reservation.customer_tid, case.terms.name)
     for node_id in _list_changed_nodes(case, proposal):
         offer = known.availability.get(node_id, rules.AVAILABLE)
-        if rules.INVENTORY_FEATURE in offer.features and read_reported_id(reader, node_id) != restored_id:
+        if INVENTORY_FEATURE in offer.features and read_reported_id(reader, node_id) != restored_id:
             reason = f"the server was restored from a backup, and node {node_id} has not yet reported what it runs"
             raise Conflict(f"{reason}; try again in a few minutes", next_step=f"node show {node_id}")
 

@@ -12,7 +12,8 @@ from ...bcdb import next_origin, origin_name
 from ...errors import InputError, PermissionDenied, Problem, SchemaError
 from ...models import FOLDER
 from ...rules import Case, Purpose, signers_of, with_fields, without_logs, without_secrets
-from ...schema import Block, Blocks, Reference, Registry, Schema, read_blocks, to_unix_time
+from ...schema import Block, Blocks, Reference, Registry, Schema, read_blocks
+from ...schema._conversion import to_unix_time
 
 OWN_NAMESPACE = "tfgrid.workloadmanager"
 

@@ -1,7 +1,8 @@
 """Finds the reservation that has taken the place of an app, after a move or a restore."""
 
 from ...bcdb import Filter, Reader
-from ...rules import Case, NextAction, has_its_data, may_be_replaced
+from ...rules import Case, NextAction
+from ...rules.reservation._relatives import has_its_data, may_be_replaced
 from ._documents import Documents
 
 

@@ -11,7 +11,8 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from ...bcdb import Filter, Reader, Record, Transaction
-from ...rules import OPEN, NextAction, Task, ends_soon, may_be_replaced, tasks_of
+from ...rules import OPEN, NextAction, Task, ends_soon, tasks_of
+from ...rules.reservation._relatives import may_be_replaced
 from ._documents import Documents
 from ._successors import find_successor_id
 

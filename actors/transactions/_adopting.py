@@ -10,10 +10,12 @@ from typing import cast
 import msgspec
 
 from ... import rules
-from ...bcdb import Reader, Transaction, read_unconfirmed_id
+from ...bcdb import Reader, Transaction
+from ...bcdb._restored import read_unconfirmed_id
 from ...errors import Conflict, InputError
 from ...rules import Case, KnownEntries, NextAction, Purpose, Reservation, Stamp, Step, WorkloadKind, with_fields
 from ...rules.lifecycle._paying import add_waiting_time
+from ...rules.lifecycle._recovering import recover_deployment, recover_revision
 from ...rules.validation._known import add_private_terms
 from ..claims._capacity import forget_claims
 from ..claims._forgotten import Forgotten, is_verified, verify_reported_text
@@ -108,7 +110,7 @@ class Adoption(msgspec.Struct, frozen=True):
                 use_signature(self.context, transaction, case.reservation.id, single_use)
         # Nobody knows any more when it was paid, so its time counts from the latest moment at which that was possible.
         latest_start = min(now, self.latest.since or now, case.reservation.data_reservation.expiration_provisioning)
-        return rules.recover_deployment(add_waiting_time(case, latest_start), signature, now)
+        return recover_deployment(add_waiting_time(case, latest_start), signature, now)
 
     def _revise(self, transaction: Transaction, case: Case) -> Case:
         latest = self.latest
@@ -123,7 +125,7 @@ class Adoption(msgspec.Struct, frozen=True):
                 stamps |= {(node_id, workload_id): stamp for workload_id, stamp in report.stamps.items()}
         store_revision(transaction, case, Revision(latest.revision, latest.since, latest.json, latest.signature, plan))
         event = rules.Proposed(proposal, "", self.known.tariffs, self.known.free_nodes)
-        return rules.recover_revision(case, event, stamps)
+        return recover_revision(case, event, stamps)
 
     def _require_reports(self, node_ids: set[str]) -> None:
         """Refuse to start or delete anything on one node only because another one says so."""

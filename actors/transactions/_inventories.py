@@ -5,7 +5,8 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from ... import rules
-from ...bcdb import Reader, Transaction, read_restored_id, read_unconfirmed_id
+from ...bcdb import Reader, Transaction
+from ...bcdb._restored import read_restored_id, read_unconfirmed_id
 from ...models.replies import InventoryEntry
 from ...rules import NOTHING, Case, NextAction, Stamp, WorkloadKind, WorkloadRef, with_fields
 from ..claims._capacity import Reserved, reserve_forgotten

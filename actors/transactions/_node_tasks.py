@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from ...bcdb import Filter, Key, Reader, read_unconfirmed_id
+from ...bcdb import Filter, Key, Reader
+from ...bcdb._restored import read_unconfirmed_id
 from ...rules import Availability, NextAction, is_online
 from ...rules.status._node_warnings import list_warnings
 from ..runtime._context import Context

@@ -5,7 +5,8 @@ from functools import partial
 
 from ...bcdb import Filter, Transaction
 from ...errors import Internal
-from ...rules import ClockConfirmed, NextAction, Step
+from ...rules import NextAction, Step
+from ...rules.lifecycle._events import ClockConfirmed
 from ...rules.lifecycle._recovering import give_notice
 from ..runtime._context import Context
 from ._changes import Cause, change_each, current_case, expire_due, in_parts, record_of, write_step

@@ -1,19 +1,19 @@
 """Reads the store, the backed-up apps and the successor of a reservation (``docs/reference/backups.md``)."""
 
-from ... import rules
 from ...bcdb import Filter, Reader
 from ...rules import Case, NextAction
+from ...rules.reservation._relatives import Relatives, get_store_host, is_store, may_be_replaced
 from ..claims._names import list_publishers
 from ..runtime._context import Context
 from ..runtime._successors import find_successor_id
 
 
-def read_relatives(context: Context, case: Case) -> rules.Relatives:
+def read_relatives(context: Context, case: Case) -> Relatives:
     """Return the customer's reservations that backups tie to a deployed one."""
-    if case.state is not NextAction.deploy or not (case.terms.backups or rules.is_store(case)):
-        return rules.Relatives()
+    if case.state is not NextAction.deploy or not (case.terms.backups or is_store(case)):
+        return Relatives()
     with context.store.read() as reader:
-        return rules.Relatives(
+        return Relatives(
             store=_find_store(context, reader, case),
             apps=_list_backed_up_apps(context, reader, case),
             successor_id=find_successor_id(context.documents, reader, case),
@@ -22,26 +22,26 @@ def read_relatives(context: Context, case: Case) -> rules.Relatives:
 
 def read_successor_id(context: Context, case: Case) -> int:
     """Return the id of the reservation that has replaced an app; 0 if none has."""
-    if not rules.may_be_replaced(case):
+    if not may_be_replaced(case):
         return 0
     with context.store.read() as reader:
         return find_successor_id(context.documents, reader, case)
 
 
 def _find_store(context: Context, reader: Reader, app: Case) -> Case | None:
-    host = rules.get_store_host(app)
+    host = get_store_host(app)
     if not host:
         return None
     for record in reader.get_each(list_publishers(reader, app.reservation.customer_tid, host)):
         store = context.documents.readable(record)
-        if store and store.state is NextAction.deploy and rules.is_store(store):
+        if store and store.state is NextAction.deploy and is_store(store):
             return store
     return None
 
 
 def _list_backed_up_apps(context: Context, reader: Reader, store: Case) -> tuple[Case, ...]:
     """Return the deployed apps that send their backups to a store, without those that were replaced."""
-    if not rules.is_store(store):
+    if not is_store(store):
         return ()
     host = store.terms.sites[0].name
     apps = []
@@ -49,6 +49,6 @@ def _list_backed_up_apps(context: Context, reader: Reader, store: Case) -> tuple
     likely_records = [record for record in records if host.encode() in record.body]  # decoding all takes long
     for record in likely_records:
         app = context.documents.readable(record)
-        if app and rules.get_store_host(app) == host and not find_successor_id(context.documents, reader, app):
+        if app and get_store_host(app) == host and not find_successor_id(context.documents, reader, app):
             apps.append(app)
     return tuple(apps)

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from ... import drafts, rules
 from ...common.amounts import size_in
 from ...drafts.backups._app_names import AppKey, AppName
+from ...drafts.backups._restic import delete_snapshots
 from ...errors import Conflict, InputError
 from ...models.replies import ReservationWithStatus
 from ...rules.status._labels import AppLabel
@@ -119,7 +120,7 @@ def plan_deletion(context: Context, app_or_url: AppOrUrl) -> Plan[str]:
         if eviction:
             context.wait(context.sign_unseen(eviction))
         else:
-            drafts.delete_snapshots(repository)
+            delete_snapshots(repository)
         return repository.url
 
     plan = Plan[str](summary=f"Delete the repository {repository.name}", warnings=warnings)

@@ -10,7 +10,7 @@ from time import monotonic
 
 from ... import drafts
 from ...drafts.building._code_volume import compute_code_size
-from ...drafts.building._jobs import Provided
+from ...drafts.building._jobs import Provided, provide_image
 from ...drafts.building._saved import SavedImage
 from ...rules.hosting._uploads import is_uploaded
 from .._context import Context
@@ -77,7 +77,7 @@ class Builds:
             sharing = [job for job in jobs if job.name == name]
             service = sharing[0].service.name
             start = monotonic()
-            image = drafts.provide_image(builder, sharing, partial(_report_line, context, service), pull=self.pull)
+            image = provide_image(builder, sharing, partial(_report_line, context, service), pull=self.pull)
             outcome = "built" if image.saved else "built and pushed"
             context.on_event(Step(f"{service} is {outcome}, after {monotonic() - start:.0f} s."))
             context.warn(image.remarks)

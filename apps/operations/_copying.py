@@ -7,6 +7,7 @@ from typing import Self
 
 from ... import drafts, rules
 from ...common.words import DAY
+from ...drafts.backups._checks import describe_replaced, warn_of_empty_folders, warn_of_old_node
 from ...models.replies import ReservationWithStatus
 from .._app import App, is_live, list_hosts, list_own_gwids
 from .._balance_checks import MAX_DAYS, count_covered_days
@@ -65,7 +66,7 @@ class CopyOrder:
             plan.renews_until = get_agreed_end(context, self.replaced)
         if self.replaced and is_live(self.replaced):
             plan.replaced = self.replaced
-            plan.warnings += drafts.describe_replaced(self.replaced)
+            plan.warnings += describe_replaced(self.replaced)
             plan.warnings += review_leaving(context.manager, self.replaced)
 
         def carry_out(context: Context) -> App:
@@ -115,9 +116,9 @@ class CopyOrder:
         if store:
             drafts.check_apart(store, list_hosts(reservation.data_reservation)[0])
         version = drafts.Version.read(manager, reservation.json)
-        warnings = drafts.warn_of_empty_folders(manager, version, self.original_id, sources)
+        warnings = warn_of_empty_folders(manager, version, self.original_id, sources)
         if self.restore.preload:
-            warnings += drafts.warn_of_old_node(manager, version)
+            warnings += warn_of_old_node(manager, version)
         return replace(order, remarks=[*order.remarks, *warnings])
 
     def _list_own_names(self) -> list[str]:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from time import monotonic
 
 from ... import drafts, rules
+from ...drafts.backups._moving import start_replaced
 from ...drafts.backups._sizes import Sizes, fit_sizes
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable
 from ...models.manager import Manager
@@ -247,7 +248,7 @@ class _Move:
         context = self.context
         old = self._read(self.old_id)
         if old.runs and not old.reply.status.expired and drafts.list_active(old):
-            context.sign_change(drafts.start_replaced(context.manager, old, context.now))
+            context.sign_change(start_replaced(context.manager, old, context.now))
             error.add_note(f"Nothing has moved, and the start of reservation {old.id} is signed.")
 
     def _read_movable(self) -> drafts.RevisionBase:

@@ -12,7 +12,8 @@ import msgspec
 from msgspec.structs import replace
 
 from ...errors import Conflict, InputError
-from ...schema import Property, Registry, schema_of, set_origin
+from ...schema import Property, Registry, schema_of
+from ...schema._structs import set_origin
 from ..tables._reader import Reader
 from ..tables._records import HOST_PREFIX, MODEL_VERSIONS, Document, Key
 

@@ -5,7 +5,8 @@ from typing import Any, NamedTuple, TypeAlias
 import msgspec
 
 from ...errors import Conflict
-from ...schema import Property, is_secret, read_property
+from ...schema import Property, is_secret
+from ...schema._property import read_property
 from ..tables._records import Key
 from ._layout import Layout
 

@@ -5,7 +5,8 @@ from concurrent.futures import Future
 from itertools import cycle, islice
 
 from ...errors import Conflict, InputError, Internal, NotFound
-from ...schema import Registry, brief, read_origin, set_origin
+from ...schema import Registry, brief
+from ...schema._structs import read_origin, set_origin
 from .._restored import read_restored_id
 from .._store import Store
 from ..tables._reader import Reader

@@ -5,7 +5,9 @@ from itertools import chain
 
 from msgspec.structs import asdict
 
-from ...actors import Role, accept_waiting, announce_refusal, check_numbers
+from ...actors import Role, check_numbers
+from ...actors.transactions._accepting import accept_waiting
+from ...actors.transactions._farmer_decisions import announce_refusal
 from ...bcdb import Transaction
 from ...errors import Conflict, InputError, NotFound
 from ...rules import AcceptRule, with_fields

@@ -6,23 +6,19 @@ from contextlib import suppress
 from decimal import Decimal
 from itertools import islice
 
-from ...actors import (
-    Access,
+from ...actors import Access, Role, check_numbers, expire_due, reading
+from ...actors.balances._book import (
     Balance,
-    Cause,
     Receipt,
-    Role,
     book_receipt,
-    check_numbers,
-    expire_due,
     find_receipt,
     iter_balances,
     list_receipts,
     read_balance,
-    reading,
-    reference_of_customer,
-    spend_deposit,
 )
+from ...actors.balances._references import reference_of_customer
+from ...actors.transactions._accepting import spend_deposit
+from ...actors.transactions._changes import Cause
 from ...bcdb import Filter, Reader, Transaction
 from ...common.words import count, date
 from ...errors import Conflict, InputError, NotFound, PermissionDenied
@@ -192,7 +188,7 @@ class BalancesList(_BalanceCall):
         return self._output.convert({"reference": reference, "balances": rows}, parsed=True)
 
     def _format(self, reader: Reader, balance: Balance, *, with_entries: bool) -> dict[str, object]:
-        from ...actors import forecast_balance  # only grids with balances load it
+        from ...actors.balances._forecast import forecast_balance  # only grids with balances load it
 
         forecast = forecast_balance(self._context, reader, balance)
         dated = sorted(self._iter_entries(reader, balance.key), key=lambda entry: entry[0]) if with_entries else []

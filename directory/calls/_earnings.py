@@ -7,17 +7,10 @@ from functools import cache
 
 import msgspec
 
-from ...actors import (
-    ALL_TIME,
-    DEPOSIT_MONTHS,
-    FarmLedger,
-    Page,
-    Receipt,
-    check_numbers,
-    iter_balances,
-    list_receipts,
-    reading_ledger,
-)
+from ...actors import Page, check_numbers
+from ...actors.balances._book import DEPOSIT_MONTHS, Receipt, iter_balances, list_receipts
+from ...actors.derived._ledger import ALL_TIME, FarmLedger
+from ...actors.transactions._reading import reading_ledger
 from ...rules import Payment, get_booking_time, list_booked_payments
 from ._base import EntryCall
 

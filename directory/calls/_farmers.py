@@ -3,7 +3,12 @@
 from concurrent.futures import Future
 from shlex import quote
 
-from ...actors import accept_waiting, announce_pause, expire_due, forget_inventory, mark_node_lost, stored_line
+from ...actors import expire_due
+from ...actors.transactions._accepting import accept_waiting
+from ...actors.transactions._farmer_decisions import announce_pause
+from ...actors.transactions._inventories import forget_inventory
+from ...actors.transactions._lost_nodes import mark_node_lost
+from ...actors.transactions._reporting import stored_line
 from ...bcdb import Transaction
 from ...common.words import date
 from ...errors import InputError

@@ -8,7 +8,8 @@ from typing import Any
 
 import msgspec
 
-from ...actors import Role, acting_node, announce_pause
+from ...actors import Role, acting_node
+from ...actors.transactions._farmer_decisions import announce_pause
 from ...bcdb import Transaction
 from ...errors import InputError, NotFound, PermissionDenied
 from ...models import replies

@@ -4,7 +4,8 @@ from concurrent.futures import Future
 from functools import partial
 from json import loads
 
-from ...actors import Access, Caller, Role, check_numbers, expire_due, iter_balances
+from ...actors import Access, Caller, Role, check_numbers, expire_due
+from ...actors.balances._book import iter_balances
 from ...bcdb import Change, Transaction
 from ...common.words import count
 from ...errors import Conflict, InputError, PermissionDenied

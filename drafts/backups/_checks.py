@@ -9,7 +9,8 @@ from ...errors import Conflict, NotFound, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
-from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, BuildRecord, parse_gwid, report_of
+from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, parse_gwid, report_of
+from ...rules.hosting._build_record import BuildRecord
 from ...rules.hosting._data_layout import LOGS_FEATURE
 from ...rules.hosting._uploads import CODE_VOLUME
 from ...rules.validation._end_warnings import ends_too_early

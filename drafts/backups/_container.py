@@ -11,7 +11,8 @@ from ...errors import InputError
 from ...models.documents import Data
 from ...models.fields import ContainerFields, OptionFields, WrittenContainer, WrittenData
 from ...models.manager import Manager
-from ...rules import DEFAULT_KEEP_DAYS, SOURCE_PREFIX, VOLUMES_FOLDER, File, WorkloadOptions, workloads_of
+from ...rules import SOURCE_PREFIX, VOLUMES_FOLDER, File, WorkloadOptions, workloads_of
+from ...rules.reservation._backups import DEFAULT_KEEP_DAYS
 from ...schema import NOT_SET
 from ...signing import Key
 from ..finishing._kept import Kept, open_copy

@@ -10,7 +10,8 @@ from ...models.documents import Reservation
 from ...models.fields import OptionFields, WrittenContainer, WrittenVolume
 from ...models.manager import Manager
 from ...models.replies import Status
-from ...rules import LIVE, STORE_LOGINS, list_ended_nodes
+from ...rules import LIVE, list_ended_nodes
+from ...rules.reservation._relatives import STORE_LOGINS
 from ...rules.status._labels import AppLabel
 from ...schema import near_miss
 from .._identity import list_reservations

@@ -9,7 +9,8 @@ from typing import NamedTuple
 from ...errors import InputError, Problem, Unavailable
 from ...models.manager import Manager
 from ...models.replies import FoundNode
-from ...rules import BuildRecord, may_pull_from, registry_of
+from ...rules import may_pull_from, registry_of
+from ...rules.hosting._build_record import BuildRecord
 from ...rules.hosting._uploads import (
     CODE_VOLUME,
     UPLOAD_FEATURE,

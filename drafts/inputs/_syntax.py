@@ -10,7 +10,7 @@ import yaml
 
 from ...common.text_files import unseen_near
 from ...errors import InputError, Problem
-from ...schema import TomlText
+from ...schema._draft import TomlText
 
 _TOML = re.compile(r"""(?:\s*+(?:\#[^\n]*+)?\n)*\s*+(?:\[|[\w.'" -]+=)""")
 """The beginning of a TOML text: a table or a key, after empty lines and comments."""

@@ -20,6 +20,7 @@ from ...models.documents import Data, Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationKeys, Revision
 from ...rules import Case, with_fields
+from ...rules.reservation._signatures import verify_text
 from ...schema import Registry, Schema, brief
 from ._store import TRUST_FILE, Customer, Origin, Text, TrustStore
 
@@ -284,7 +285,7 @@ def _is_signed(key: str, origin: Origin, text: Text) -> bool:
     if not _KEY.fullmatch(key):
         return False
     raw_key = bytes.fromhex(key)
-    return bool(rules.verify_text(raw_key, text.signature, text.json, origin.reservation_id, origin.tid, text.number))
+    return bool(verify_text(raw_key, text.signature, text.json, origin.reservation_id, origin.tid, text.number))
 
 
 def _successors(customer: Customer, history: ReservationKeys) -> Iterator[tuple[str, int]]:

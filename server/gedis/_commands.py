@@ -5,7 +5,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import NoReturn
 
-from ...actors import Role, needs_admission
+from ...actors import Role
+from ...actors.runtime._admission import needs_admission
 from ...bcdb import next_origin, origin_name
 from ...common.words import DAY
 from ...errors import InputError, PermissionDenied, WorkloadManagerError

@@ -13,7 +13,8 @@ from time import perf_counter
 from typing import cast
 
 from ... import client
-from ...actors import Caller, Role, WaitingRequest
+from ...actors import Caller, Role
+from ...actors.runtime._waiting import WaitingRequest
 from ...address import Address
 from ...errors import InputError, Overloaded, Unavailable, WorkloadManagerError
 from .._budget import Slot

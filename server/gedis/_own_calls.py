@@ -10,7 +10,8 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from ...actors import Access, read_call, schemas_of, sees_queues
+from ...actors import Access, schemas_of, sees_queues
+from ...actors.runtime._access import read_call
 from ...errors import InputError, NotFound, PermissionDenied, Problem
 from ...schema import NOT_SET, NOT_SET_64, Property, Schema, brief, near_miss, shown
 from .._access import LOGIN, WATCH

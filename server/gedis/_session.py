@@ -14,8 +14,9 @@ from typing import Any
 
 import msgspec
 
-from ...actors import Caller, ErrorDetails, Request, Role, WaitingRequest, seconds_to_wait
-from ...directory import MAX_NODE_ID_LENGTH
+from ...actors import Caller, ErrorDetails, Request, Role
+from ...actors.runtime._waiting import WaitingRequest, seconds_to_wait
+from ...directory._checks import MAX_NODE_ID_LENGTH
 from ...errors import PermissionDenied, WorkloadManagerError
 from .._access import LOGIN, Challenge, remember
 from .._budget import Slot

@@ -14,7 +14,7 @@ from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Mount
 
 from ...actors import Caller, Role
-from ...directory import Relay
+from ...directory.calls._base import Relay
 from ...errors import Conflict, InputError, PermissionDenied
 from ...rules import signature_bytes, verifies
 from .._state import ServerState

@@ -18,7 +18,7 @@ from ...actors import Caller, Role
 from ...common.request_limits import check_json
 from ...errors import InputError, Problem, WorkloadManagerError
 from ...schema import Schema, brief, near_miss
-from ...web import NameRoute
+from ...web._routes import NameRoute
 from .._access import TooManyRequests
 from .._logs import log_unexpected
 from .._state import ServerState

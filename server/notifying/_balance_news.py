@@ -2,9 +2,11 @@
 
 from collections.abc import Iterator, Mapping
 
-from ...actors import BALANCES, Balance, Context, Receipt, forecast_balance, iter_balances, list_receipts
+from ...actors import Context
+from ...actors.balances._book import BALANCES, Balance, Receipt, iter_balances, list_receipts
+from ...actors.balances._forecast import forecast_balance
 from ...common.words import DAY, date
-from ...directory import Preferences
+from ...directory._preferences import Preferences
 from ...schema import brief
 from ._delivery import Topic
 from ._messages import Part

@@ -9,7 +9,7 @@ import msgspec
 
 from ...bcdb import Key, Reader, Transaction
 from ...common.words import DAY, HOUR
-from ...directory import Preferences, normal_form
+from ...directory._preferences import Preferences, normal_form
 
 # Collections.
 _DELIVERIES = "notification_sent"

@@ -3,7 +3,9 @@
 from collections.abc import Sequence
 from urllib.parse import quote
 
-from ...actors import APPROVE, COMPARE, OUTAGE, Context, NodeTask, payments_for, read_successor_id
+from ...actors import Context, payments_for
+from ...actors.transactions._node_tasks import APPROVE, COMPARE, OUTAGE, NodeTask
+from ...actors.transactions._relatives import read_successor_id
 from ...common.words import count, date
 from ...rules import AVAILABLE, Case, NextAction, is_free
 from ...rules.lifecycle._expiring import ends_gateway_first

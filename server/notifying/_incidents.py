@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from ...actors import Context
 from ...bcdb import Transaction
 from ...common.words import DAY, date
-from ...directory import Preferences
+from ...directory._preferences import Preferences
 from ...rules import Case, NextAction, WorkloadKind, WorkloadStatus, statuses_of
 from ...rules.reservation._reports import is_interim
 from ...rules.reservation._runs import Runs, find_last_crash, read_runs

@@ -3,15 +3,10 @@
 from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
 
-from ...actors import (
-    Balance,
-    Context,
-    foresee_acceptance,
-    has_sold,
-    payments_for,
-    read_balance,
-    reference_of_customer,
-)
+from ...actors import Context, payments_for
+from ...actors.balances._book import Balance, read_balance
+from ...actors.balances._forecast import foresee_acceptance, has_sold
+from ...actors.balances._references import reference_of_customer
 from ...rules import (
     Case,
     Payment,

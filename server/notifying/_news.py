@@ -9,9 +9,9 @@ from msgspec.structs import replace
 from ...actors import SUSPENDED, Context
 from ...bcdb import Filter, Reader, Record, Transaction
 from ...common.words import HOUR
-from ...directory import Preferences
+from ...directory._preferences import Preferences
 from ...rules import SIGNING, Case, NextAction, get_changes, outcome_of, statuses_of
-from ...web import revisions_in
+from ...web.page._history import revisions_in
 from ._delivery import News, put_delivery, read_deliveries
 
 RUNS = "runs"

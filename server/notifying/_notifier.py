@@ -11,25 +11,20 @@ from typing import NamedTuple
 import pykka
 from msgspec.structs import replace
 
-from ...actors import (
-    OFFLINE,
-    OUTAGE,
-    SUSPENDED,
-    Context,
-    NodeTask,
-    NodeTasks,
-    RateLimit,
-    current_tasks,
-    paying_tasks,
-    read_successor_id,
-)
-from ...bcdb import Transaction, read_restored_id, record_attempt
+from ...actors import SUSPENDED, Context, RateLimit
+from ...actors.runtime._tasks import paying_tasks
+from ...actors.transactions._node_tasks import OFFLINE, OUTAGE, NodeTask, NodeTasks
+from ...actors.transactions._reading import current_tasks
+from ...actors.transactions._relatives import read_successor_id
+from ...bcdb import Transaction
+from ...bcdb._refusals import record_attempt
+from ...bcdb._restored import read_restored_id
 from ...common.words import DAY, HOUR
-from ...directory import PREFERENCES, Preferences, preferences_in
+from ...directory._preferences import PREFERENCES, Preferences, preferences_in
 from ...errors import WorkloadManagerError
 from ...rules import Case, NextAction, reverted, tasks_of
 from ...rules.status._node_warnings import NODE_WARNINGS
-from ...web import TASK_LABELS
+from ...web.page._waiting import TASK_LABELS
 from .._apprise import send
 from .._options import Http
 from ._balance_news import BalanceTopics, iter_balance_parts

@@ -5,7 +5,8 @@ from support.money import disks, set_prices
 from support.world import EXPIRED, GUEST, HOST, NOW, OPERATOR, World, node, user
 
 import workloadmanager
-from workloadmanager.actors import Documents, catch_up, current_tasks
+from workloadmanager.actors import Documents
+from workloadmanager.actors.transactions._reading import catch_up, current_tasks
 
 
 @pytest.fixture

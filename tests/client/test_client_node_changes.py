@@ -7,7 +7,8 @@ import pytest
 from support.revisions import LATE, App, container
 from support.waiting import until
 
-from workloadmanager.client import AwaitsUpload, InProgress, Late, NodeAgent, NotRunning, StartFailed
+from workloadmanager.client import InProgress, NodeAgent
+from workloadmanager.client.agent._types import AwaitsUpload, Late, NotRunning, StartFailed
 from workloadmanager.errors import InputError, PermissionDenied, Unavailable
 
 SOON = 10  # seconds; far below the agent's interval of a minute

@@ -5,7 +5,8 @@ import pytest
 
 import workloadmanager
 from workloadmanager import signing
-from workloadmanager.bcdb import open_store, read_refusals
+from workloadmanager.bcdb import open_store
+from workloadmanager.bcdb._refusals import read_refusals
 from workloadmanager.errors import Conflict
 
 NOW = 1_800_000_000

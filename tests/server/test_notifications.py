@@ -11,7 +11,7 @@ from support.receivers import serving_hooks, serving_mail
 from support.world import GUEST, OPERATOR, STRANGER, node, user
 
 import workloadmanager
-from workloadmanager.directory import url_for
+from workloadmanager.directory._preferences import url_for
 from workloadmanager.errors import InputError
 from workloadmanager.server import Http
 from workloadmanager.server.notifying._notifier import Notifier  # private: tests decide when it checks

@@ -17,7 +17,7 @@ from support.steps.long_polls import SOON, start_poll, waiting
 from support.waiting import until
 from support.world import NOW, World, node
 
-from workloadmanager.actors import WaitingRequest
+from workloadmanager.actors.runtime._waiting import WaitingRequest
 from workloadmanager.client import connect as connect_client
 from workloadmanager.errors import InputError
 from workloadmanager.server import Gedis, Limits

@@ -2,7 +2,7 @@
 
 import pytest
 
-from workloadmanager.directory import PREFERENCES
+from workloadmanager.directory._preferences import PREFERENCES
 
 MALLORY = "mallory-0123456789-abcdef"
 

@@ -3,7 +3,7 @@
 from itertools import islice
 
 from ... import apps
-from ...actors import iter_balances
+from ...actors.balances._book import iter_balances
 from ...bcdb import Filter
 from ...models.replies import Balance
 from ...rules import SIGNING, Case, NextAction, build_backup_status, describe_last_backup, ends_soon

@@ -4,7 +4,8 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 
 from ... import rules
-from ...actors import Role, read_successor_id
+from ...actors import Role
+from ...actors.transactions._relatives import read_successor_id
 from ...address import is_loopback
 from ...bcdb import Filter
 from ...common.words import DAY

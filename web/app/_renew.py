@@ -4,7 +4,8 @@ from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 
 from ... import apps, rules
-from ...actors import Role, explain_needs
+from ...actors import Role
+from ...actors.balances._forecast import explain_needs
 from ...common.words import as_sentence, date
 from ...errors import InputError
 from ...rules import Case, NextAction, Purpose

@@ -3,7 +3,8 @@
 from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 
-from ... import apps, rules
+from ... import rules
+from ...apps._guards import warn_of_deleted_backups
 from ...common.words import DAY, date
 from ...errors import Conflict, InputError
 from ...rules import PURPOSE_OF, Answer, Answered, Case, Purpose
@@ -75,7 +76,7 @@ def sign_page(page: PageRequest) -> PageData:
     remarks = _replaced(page, tid) if purpose in EXTENDING and not is_new else []
     if purpose is Purpose.delete:
         app = page.calls.reservation_get(reservation_id=reservation_id, status=True, current=True)
-        remarks += apps.warn_of_deleted_backups(app)
+        remarks += warn_of_deleted_backups(app)
     summary += keep_in_mind(warnings_in(page, case, until if is_new else 0), remarks)
     payments = payments_in(page, case, number if purpose in EXTENDING else 0, tid) if purpose in PAYMENTS else []
     settled = describe_late_confirmation(payments)

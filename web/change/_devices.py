@@ -7,7 +7,8 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from ... import drafts
-from ...actors import revisions_of, sees_secrets
+from ...actors import sees_secrets
+from ...actors.transactions._revisions import revisions_of
 from ...common.words import as_sentence
 from ...errors import Conflict, NotFound, PermissionDenied, WorkloadManagerError
 from ...models.documents import Data

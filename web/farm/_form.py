@@ -8,7 +8,9 @@ from typing import TypedDict
 
 from ...common.amounts import amount_in, currency_in, parse_grace
 from ...common.words import DAY, span
-from ...directory import MAX_TEXT_LENGTH, MODEL_CURRENCIES, FarmEntry, digits_of
+from ...directory import FarmEntry
+from ...directory._checks import MAX_TEXT_LENGTH
+from ...directory._currencies import MODEL_CURRENCIES, digits_of
 from ...errors import Conflict, InputError
 from ...rules import DEFAULT_GRACE, MAX_GRACE, Resources, Tariff, prices_of
 from ...schema import to_dict

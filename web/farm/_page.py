@@ -7,10 +7,11 @@ from functools import partial
 from itertools import islice
 from typing import Any
 
-from ...actors import reading_ledger
+from ...actors.transactions._reading import reading_ledger
 from ...bcdb import Filter
 from ...common.text_files import csv_of
-from ...directory import Earnings, FarmEntry, NodeCapacity, capacity_of_nodes
+from ...directory import FarmEntry, NodeCapacity, capacity_of_nodes
+from ...directory._earnings import Earnings
 from ...models.replies import EarningsMonth, FarmTerms
 from ...rules import NextAction
 from ..app._payments import payment_data

@@ -4,7 +4,7 @@ from starlette.datastructures import QueryParams
 
 from ...actors import Caller, Request, Role
 from ...common.words import as_sentence
-from ...directory import KINDS
+from ...directory._preferences import KINDS
 from ...errors import InputError, PermissionDenied, WorkloadManagerError
 from ...models.manager import CallProxy
 from ..page._site import PageData, PageRequest, Redirect, Site, is_number

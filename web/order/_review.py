@@ -7,7 +7,7 @@ from secrets import token_urlsafe
 
 from starlette.datastructures import QueryParams
 
-from ...apps import review_draft
+from ...apps.operations._ordering import review_draft
 from ...drafts import compute_payment_deadline, dns_records, label_from
 from ...drafts.placement._duration import find_default_duration
 from ...models.manager import Manager

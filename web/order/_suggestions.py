@@ -8,7 +8,7 @@ from secrets import token_hex
 
 from starlette.datastructures import QueryParams
 
-from ...actors import check_names
+from ...actors.claims._names import check_names
 from ...drafts import label_from
 from ...models.replies import FoundNode
 from ...rules import Site

@@ -11,7 +11,8 @@ from typing import cast
 
 import msgspec
 
-from ...directory import Directory, NodeQuery, NodeSnapshot, add_shares_for, find_nodes, fit_pools_to
+from ...directory import Directory
+from ...directory._finding import NodeQuery, NodeSnapshot, add_shares_for, find_nodes, fit_pools_to
 from ...models.manager import CallProxy, DirectoryMethods, Manager, PhonebookMethods
 from ...models.replies import FoundNode
 from ._site import PageRequest

@@ -7,7 +7,8 @@ from itertools import groupby
 
 import msgspec
 
-from ...actors import ASSUMED, HOLD_RELEASED, SUSPENDED, reading
+from ...actors import HOLD_RELEASED, SUSPENDED, reading
+from ...actors.transactions._reporting import ASSUMED
 from ...common.words import count
 from ...models.replies import HistoryEntry
 from ...rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum

@@ -4,7 +4,8 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from ... import rules
-from ...actors import read_running_options, sees_secrets
+from ...actors import sees_secrets
+from ...actors.transactions._status import read_running_options
 from ...common.words import count
 from ...rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
 from ...rules.reservation._reports import is_in_pool

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from ...actors import warnings_for
+from ...actors.transactions._status import warnings_for
 from ...common.words import date
 from ...rules import Case, Gwid, Wording
 from ._labels import isolated, noun_of, part_label

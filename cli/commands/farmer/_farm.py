@@ -201,7 +201,7 @@ def show_earnings(
     A payment counts when you confirmed it, and a refund when the customer had it back. Reservations without a price
     are not listed. --json has the months, the payments and the sums.
     """
-    from ....directory import Earnings  # slow to load
+    from ....directory._earnings import Earnings  # slow to load
 
     since, until = parse_period(period, first, last)
     farm_id = drafts.farm_of(session.manager, farm)

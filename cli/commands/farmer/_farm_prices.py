@@ -59,7 +59,7 @@ def bank_arguments(iban: str, holder: str, wallets: Sequence[str] | None) -> Far
 
 def price_arguments(texts: Sequence[str] | None) -> FarmChanges:
     """Return the arguments of `farms_edit` for the values of ``--price``. Prices have only the typed fields."""
-    from ....directory import MODEL_CURRENCIES  # slow to load
+    from ....directory._currencies import MODEL_CURRENCIES  # slow to load
 
     if texts is None:
         return {}
@@ -105,7 +105,7 @@ def describe_price(price: Price | FarmTerms, digits: int = 2) -> dict[str, str] 
 
 def _price(text: str) -> Iterator[tuple[str, object]]:
     """Yield the fields of a price that somebody typed: ``EUR:cru=3,mru=2``, also as ``eur cpu=3 memory=2,50``."""
-    from ....directory import digits_of  # slow to load
+    from ....directory._currencies import digits_of  # slow to load
 
     whole = _PRICE.fullmatch(text)
     seen = set[str]()

@@ -12,12 +12,13 @@ from ....errors import Unavailable, printable
 from ..._session import Session
 
 if TYPE_CHECKING:
-    from ....node import Blockage, Needs
+    from ....node import Needs
+    from ....node.firewalls._rules import Blockage
 
 
 def read_blockages(session: Session, needs: Needs) -> list[Blockage]:
     """Return what the firewalls block. If they cannot be read, only warn of that."""
-    from ....node import find_blockages
+    from ....node.firewalls._openings import find_blockages
 
     try:
         return find_blockages(needs)
@@ -36,7 +37,7 @@ def _show_rules(session: Session, blockages: Sequence[Blockage]) -> None:
 
 def offer_to_open(session: Session, needs: Needs, *, choice: bool | None, yes: bool = False) -> bool | None:
     """Do as `ask_to_open` does, for a node."""
-    from ....node import has_openings
+    from ....node.firewalls._openings import has_openings
 
     if choice is None and has_openings():  # nothing is blocked now, but it would be after a reboot
         choice = True
@@ -46,7 +47,7 @@ def offer_to_open(session: Session, needs: Needs, *, choice: bool | None, yes: b
 
 def ask_to_open(session: Session, needs: Needs, question: str, *, choice: bool | None, yes: bool) -> bool | None:
     """Show the rules that are missing, and add them with the user's consent. Return the value for --open-firewall."""
-    from ....node import open_blockages
+    from ....node.firewalls._openings import open_blockages
 
     blockages = [blockage for blockage in read_blockages(session, needs) if blockage.command]
     if not blockages:

@@ -55,7 +55,7 @@ def join_farm(
     It needs root. It checks the machine first, and uses the token only if nothing is wrong. The options are those of
     `node run`. After a failure, or to change them, run it again.
     """
-    from ....directory import token_in
+    from ....directory.calls._tokens import token_in
     from ....node import Needs, check_firewall, problems
 
     token = token_in(token)

@@ -73,7 +73,8 @@ def diagnose(
     This starts a small container and removes it, and changes nothing else. The exit status is 1 if something is wrong.
     For a node that runs as a gateway, or with --gateway-domain, it also checks Caddy, the ports and DNS.
     """
-    from ....node import check_mail, examine, examine_gateway
+    from ....node import examine, examine_gateway
+    from ....node.doctor._machine import check_mail
     from ..operator._doctor import check_manager, report
 
     gateway = gateway_options(gateway_domain, gateway_listen)
@@ -217,7 +218,7 @@ def trust(
     It shows both keys, and asks. Compare the new one with what the customer tells you, and not by way of the server.
     The node can go on running: it starts what it has refused by itself.
     """
-    from ....node import known_customer, trust_key
+    from ....node.trust._verify import known_customer, trust_key
 
     try:
         known = known_customer(folder, customer)

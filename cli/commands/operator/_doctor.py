@@ -21,17 +21,8 @@ from .... import bcdb
 from ....actors import History
 from ....common.words import count, duration, format_bytes
 from ....errors import WorkloadManagerError, printable, split_advice
-from ....host import (
-    Check,
-    State,
-    backup_check,
-    clock_check,
-    deadline_check,
-    disk_check,
-    notification_checks,
-    space_check,
-    usage_check,
-)
+from ....host import Check, State, backup_check, clock_check, deadline_check, disk_check, space_check, usage_check
+from ....host._health import notification_checks
 from ....schema import Registry
 from ..._command import REFUSED
 from ..._lazy import client, server

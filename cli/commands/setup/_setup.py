@@ -116,7 +116,7 @@ def _set_up_single_host(
     *,
     yes: bool,
 ) -> Installation:
-    from ....directory import name_problems
+    from ....directory._checks import name_problems
     from ._single_host import set_up
     from ._single_host_files import SingleHost
 

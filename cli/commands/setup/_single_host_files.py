@@ -11,7 +11,8 @@ import msgspec
 import tomlkit
 
 from ....errors import Conflict, InputError
-from ....node import CaddyService, default_pool_size
+from ....node._capacity import default_pool_size
+from ....node.gateway._service import CaddyService
 from ..._files import CONFIGURATION, SINGLE_HOST
 from .._systemd import UNITS, authority_variables, format_command, format_environment, quote_value
 from ..farmer._node_options import RATIONS, NodeOptions

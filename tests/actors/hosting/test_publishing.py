@@ -11,7 +11,7 @@ from support.revisions import container, offer_change
 from support.sites import Website, offer_gateway, site, website
 from support.world import World
 
-from workloadmanager.actors import upgrade_reservations
+from workloadmanager.actors.transactions._upgrade import upgrade_reservations
 from workloadmanager.errors import Conflict, InputError
 from workloadmanager.rules import sites_of
 

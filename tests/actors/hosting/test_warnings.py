@@ -3,7 +3,8 @@
 import pytest
 from support.revisions import App
 
-from workloadmanager.actors import catch_up, drop_derived_documents
+from workloadmanager.actors import drop_derived_documents
+from workloadmanager.actors.transactions._reading import catch_up
 from workloadmanager.rules import format_gwid
 
 

@@ -7,7 +7,8 @@ from support.money import DAY, disks, second_node, set_prices
 from support.world import OPERATOR, STRANGER, node, user
 
 import workloadmanager
-from workloadmanager.actors import catch_up, drop_derived_documents
+from workloadmanager.actors import drop_derived_documents
+from workloadmanager.actors.transactions._reading import catch_up
 from workloadmanager.bcdb import copy_store
 from workloadmanager.errors import PermissionDenied, Unavailable
 

@@ -10,7 +10,8 @@ from types import SimpleNamespace
 import pytest
 from support.machines.real_node import configure_podman, missing
 
-from workloadmanager.node import advise_on_refusal, check_containers_once, examine, problems
+from workloadmanager.node import check_containers_once, examine, problems
+from workloadmanager.node.gateway._caddy_log import advise_on_refusal
 
 PROGRAMS = ("catatonit", "ip", "mkfs.ext4", "nft", "podman", "setpriv", "wg", "wireguard-go")
 FILES = {

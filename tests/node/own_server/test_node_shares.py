@@ -14,7 +14,8 @@ from support.steps.sharing import Server
 from support.waiting import TIMEOUT, until
 
 from workloadmanager.errors import InputError
-from workloadmanager.node import check_share, describe_owners
+from workloadmanager.node.files._owners import describe_owners
+from workloadmanager.node.files._shares import check_share
 from workloadmanager.node.system._mounts import RESOLVE_BENEATH, open_path
 
 

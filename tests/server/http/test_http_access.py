@@ -13,7 +13,7 @@ from support.world import GUEST, OPERATOR, STRANGER, World, key_of
 
 from workloadmanager.actors import Caller, Role
 from workloadmanager.bcdb import mark_restored
-from workloadmanager.directory import PREFERENCES, Preferences
+from workloadmanager.directory._preferences import PREFERENCES, Preferences
 from workloadmanager.errors import WorkloadManagerError
 from workloadmanager.rules import WorkloadKind, digest_of
 from workloadmanager.server import Gedis

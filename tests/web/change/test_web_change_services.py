@@ -5,7 +5,7 @@ import json
 import pytest
 from support.revisions import offer_change
 
-from workloadmanager.rules import BuildRecord
+from workloadmanager.rules.hosting._build_record import BuildRecord
 
 from ..choir import sign_review
 from .steps import CHANGE, app, choir, inputs, shown, submit, touched, wrong

@@ -14,7 +14,7 @@ from histories.year.running import HOLD, Running
 from histories.year.texts import total
 from histories.year.times import HOUR
 
-from workloadmanager.actors import current_tasks
+from workloadmanager.actors.transactions._reading import current_tasks
 
 
 def month_of(time):
