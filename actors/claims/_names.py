@@ -10,20 +10,10 @@ from typing import NamedTuple
 
 import msgspec
 
+from ... import rules
 from ...bcdb import Reader, Transaction
 from ...errors import Problem
-from ...rules import (
-    AVAILABLE,
-    SITES_PATH,
-    Case,
-    KnownEntries,
-    NextAction,
-    Site,
-    Sites,
-    is_below,
-    site_statuses,
-    statuses_of,
-)
+from ...rules import Case
 
 NAMES = "public_names"
 """The collection, by name."""
@@ -45,11 +35,13 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list[_Holder]).decode
 
 
-def check_names(reader: Reader, customer_tid: int, sites: Sites, known: KnownEntries, now: int) -> list[Problem]:
+def check_names(
+    reader: Reader, customer_tid: int, sites: rules.Sites, known: rules.KnownEntries, now: int
+) -> list[Problem]:
     """Find the names that another customer holds. For custom domains, DNS decides. ``now`` is the time of deadlines."""
     problems = []
     for position, site in enumerate(sites):
-        if not is_below(site.name, known.availability.get(site.node_id, AVAILABLE).gateway):
+        if not rules.is_below(site.name, known.availability.get(site.node_id, rules.AVAILABLE).gateway):
             continue
         farmer_tid = known.farmers.get(site.node_id)
         holders = _read(reader, NAMES_BY_GATEWAY, _key_by_gateway(site))
@@ -59,7 +51,7 @@ def check_names(reader: Reader, customer_tid: int, sites: Sites, known: KnownEnt
         first = next((holder for holder in holders if _holds(reader, holder, now)), None)
         if first and first.customer_tid != customer_tid:
             message = f"{site.name} belongs to another customer; choose another name"
-            problems.append(Problem(message, f"{SITES_PATH}[{position}].name"))
+            problems.append(Problem(message, f"{rules.SITES_PATH}[{position}].name"))
     return problems
 
 
@@ -115,14 +107,17 @@ def _release(holders: list[_Holder], reservation_id: int, node_id: str, until: i
 
 def _has_run(before: Case, after: Case, name: str) -> bool:
     """Return whether a released name stays with its customer. One that a revision replaces must have been served."""
-    if after.state is NextAction.deploy:
-        return any(site.name == name and site.status == "ok" for site in site_statuses(before, statuses_of(before), {}))
-    return before.state in (NextAction.deploy, NextAction.delete)
+    if after.state is rules.NextAction.deploy:
+        return any(
+            site.name == name and site.status == "ok"
+            for site in rules.site_statuses(before, rules.statuses_of(before), {})
+        )
+    return before.state in (rules.NextAction.deploy, rules.NextAction.delete)
 
 
 def _list_held(case: Case | None) -> set[tuple[str, str]]:
     """Return the names that a reservation holds, each with its gateway."""
-    if case is None or not case.holds or case.state is NextAction.create:
+    if case is None or not case.holds or case.state is rules.NextAction.create:
         return set()
     return {(site.name, site.node_id) for site in case.terms.sites}
 
@@ -131,7 +126,7 @@ def _holds(reader: Reader, holder: _Holder, now: int) -> bool:
     if not holder.reservation_id:
         return holder.until > now
     record = reader.get(holder.reservation_id)
-    is_unpaid = record is not None and record.state in (NextAction.sign, NextAction.pay)
+    is_unpaid = record is not None and record.state in (rules.NextAction.sign, rules.NextAction.pay)
     return record is not None and not (is_unpaid and record.deadline <= now)  # the deadline may not be applied yet
 
 
@@ -145,5 +140,5 @@ def _key(name: str) -> str:
     return blake2b(name.encode(), digest_size=16).hexdigest()
 
 
-def _key_by_gateway(site: Site) -> str:
+def _key_by_gateway(site: rules.Site) -> str:
     return blake2b(_encode((site.node_id, site.name)), digest_size=16).hexdigest()

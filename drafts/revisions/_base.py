@@ -8,22 +8,12 @@ from typing import Any, NamedTuple, Self
 
 import msgspec
 
+from ... import rules
 from ...errors import Conflict
 from ...models.documents import Data
 from ...models.fields import DataFields, ListedOptions, WrittenData
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision
-from ...rules import (
-    OPEN,
-    Restore,
-    Site,
-    WorkloadOptions,
-    digest_of,
-    iter_network_members,
-    parse_extras,
-    parse_gwid,
-    read_kept,
-)
 from ...rules.hosting._signed_text import Sharing, read_awaits_data, read_sharing
 from ...rules.reservation._reports import list_pooled_ids
 from ...rules.status._labels import AppLabel
@@ -68,13 +58,13 @@ class Version:
     options: dict[int, ListedOptions]  # by workload id
     name: str = ""
     delete_data: tuple[int, ...] = ()
-    sites: tuple[Site, ...] = ()
+    sites: tuple[rules.Site, ...] = ()
     devices: tuple[Device, ...] = ()
 
     @classmethod
     def read(cls, manager: Manager, text: str, number: int = 0) -> Self:
         """Parse signed JSON."""
-        extras = parse_extras(text)
+        extras = rules.parse_extras(text)
         data = data_in(manager, text)
         return cls(
             number=number,
@@ -124,14 +114,14 @@ class Version:
         return None
 
     @property
-    def backup_options(self) -> WorkloadOptions:
+    def backup_options(self) -> rules.WorkloadOptions:
         """The options of the container that takes its backups, with their defaults. Without one, all are defaults."""
         if self.backup is None:
-            return WorkloadOptions()
-        return msgspec.convert(self.backup.options, WorkloadOptions)
+            return rules.WorkloadOptions()
+        return msgspec.convert(self.backup.options, rules.WorkloadOptions)
 
     @property
-    def restore(self) -> Restore | None:
+    def restore(self) -> rules.Restore | None:
         """The last restore that was asked for, if it still names one."""
         return self.backup_options.restore
 
@@ -143,7 +133,7 @@ class Version:
     @cached_property
     def kept(self) -> dict[str, str]:
         """The customer's copies of its sealed values."""
-        return read_kept(self.text)
+        return rules.read_kept(self.text)
 
     @cached_property
     def sharing(self) -> Sharing:
@@ -219,7 +209,7 @@ class RevisionBase:
         waiting = self.waiting.services if self.waiting else {}
         return {**self.current.services, **self.running, **waiting}
 
-    def latest_sites(self) -> list[Site]:
+    def latest_sites(self) -> list[rules.Site]:
         """Return the public names of the containers in `latest`."""
         if not self.waiting:
             return [*self.current.sites]
@@ -235,7 +225,7 @@ class RevisionBase:
         if running is None or running.fields["flist"] != written.get("flist"):
             return ()
         for workload in self.reply.status.workloads:
-            if parse_gwid(workload.workload_id).workload_id == running.id:
+            if rules.parse_gwid(workload.workload_id).workload_id == running.id:
                 return tuple(workload.http_ports) or tcp_ports_in(workload.ports)
         return ()
 
@@ -248,7 +238,7 @@ class RevisionBase:
         """Return those of `unsuccessful` that an unchanged file starts anew. A late service may be migrating."""
         workloads = self.reply.status.workloads
         failures = [workload for workload in workloads if refine_status(workload) == "error" or workload.reverted]
-        return {parse_gwid(workload.workload_id).workload_id for workload in failures}
+        return {rules.parse_gwid(workload.workload_id).workload_id for workload in failures}
 
     def refuse_unrestored(self) -> None:
         """Raise `Conflict` if a restore has failed, and the app has not got its earlier data back."""
@@ -266,7 +256,7 @@ class RevisionBase:
         """Return the ids of the workloads that failed or were reverted."""
         workloads = self.reply.status.workloads
         failures = [workload for workload in workloads if workload.status == "error" or workload.reverted]
-        return {parse_gwid(workload.workload_id).workload_id for workload in failures}
+        return {rules.parse_gwid(workload.workload_id).workload_id for workload in failures}
 
 
 def read_present(manager: Manager, reservation_id: int, customer: Customer | None) -> RevisionBase:
@@ -288,7 +278,7 @@ def read_present(manager: Manager, reservation_id: int, customer: Customer | Non
         current=current,
         waiting=waiting[0] if waiting else None,
         next=history.next,
-        base=digest_of(current.text),
+        base=rules.digest_of(current.text),
         last_id=history.last_id,
         read_addresses=partial(_read_addresses, manager, reply, current),
         is_own=is_own,
@@ -324,8 +314,8 @@ def read_digests(revision: Revision) -> dict[int, str]:
 
 def _read_addresses(manager: Manager, reply: ReservationWithStatus, current: Version) -> Iterator[tuple[str, str]]:
     tid = reply.reservation.customer_tid
-    for reservation in manager.reservation_list(customer_tid=tid, state=list(OPEN), current=True).reservations:
-        for member in iter_network_members(reservation.data_reservation):
+    for reservation in manager.reservation_list(customer_tid=tid, state=list(rules.OPEN), current=True).reservations:
+        for member in rules.iter_network_members(reservation.data_reservation):
             yield member.network_id, member.ipaddress
     network_names = {network["name"] for network in current.data["networks"]}
     for container in current.data["containers"]:

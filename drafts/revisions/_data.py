@@ -3,17 +3,9 @@
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 
+from ... import rules
 from ...errors import Conflict, InputError, printable
 from ...models.manager import Manager
-from ...rules import (
-    DataChange,
-    Revising,
-    list_images_to_inspect,
-    options_of,
-    plan_data,
-    warn_of_passwords,
-    workloads_of,
-)
 from ...schema import to_dict
 from ..placement._nodes import features_of
 from ._base import data_in
@@ -30,17 +22,17 @@ def add_data_plan(manager: Manager, change: Change, find_folders: FindFolders, *
     if not change.text:
         return change
     texts = (change.present.current.text, change.text)
-    before, after = (workloads_of(data_in(manager, text), options_of(text)) for text in texts)
-    revising = Revising(change.present.reply.reservation, before, after)
-    found = {ref.workload_id: find_folders(to_dict(ref.container)) for ref in list_images_to_inspect(revising)}
-    data = plan_data(revising, {number: folders for number, folders in found.items() if folders is not None})
+    before, after = (rules.workloads_of(data_in(manager, text), rules.options_of(text)) for text in texts)
+    revising = rules.Revising(change.present.reply.reservation, before, after)
+    found = {ref.workload_id: find_folders(to_dict(ref.container)) for ref in rules.list_images_to_inspect(revising)}
+    data = rules.plan_data(revising, {number: folders for number, folders in found.items() if folders is not None})
     data = [_limit_to_node(manager, revising, folder) for folder in data]
     unasked = [folder for folder in data if folder.is_hidden and not (is_from_file and folder.fate == "unmounted")]
-    remarks = [*change.remarks, *warn_of_passwords(revising, change.present.label.name_workload)]
+    remarks = [*change.remarks, *rules.warn_of_passwords(revising, change.present.label.name_workload)]
     return replace(change, data=data, unasked=unasked, remarks=remarks)
 
 
-def _limit_to_node(manager: Manager, revising: Revising, folder: DataChange) -> DataChange:
+def _limit_to_node(manager: Manager, revising: rules.Revising, folder: rules.DataChange) -> rules.DataChange:
     """Return what really becomes of a folder. A node without ``mounts`` fills only a volume at the same path."""
     if folder.fate != "moved":
         return folder

@@ -11,24 +11,11 @@ from typing import Any, NamedTuple
 import msgspec
 from starlette.datastructures import QueryParams
 
+from ... import rules
 from ...common.words import DAY, HOUR
 from ...drafts import Spec, WorkloadSpec
 from ...errors import InputError, NotFound, Problem
 from ...models.documents import Container, Kubernetes, SigningRequest, Volume, Zdb
-from ...rules import (
-    LIVE,
-    Site,
-    WorkloadKind,
-    WorkloadRef,
-    container_resources,
-    format_gwid,
-    options_of,
-    parse_extras,
-    read_kept,
-    sites_of,
-    with_fields,
-    workloads_of,
-)
 from ...rules.money._due import is_private
 from ...schema import to_dict
 from ..page._labels import as_typed, noun_of, option_lines
@@ -68,19 +55,19 @@ class Earlier:
         text = self._reservation.json
         if text:  # only parties get the text, and it is that of revision 1
             text = page.calls.reservation_revisions(reservation_id=reservation_id, current=True).revisions[0].json
-        ordered = workloads_of(self._data, options_of(text))
+        ordered = rules.workloads_of(self._data, rules.options_of(text))
         workloads = [ref for ref in ordered if not ref.is_backup]
         self._has_backups = len(workloads) < len(ordered)
-        self._data = with_fields(self._data, containers=[ref.container for ref in workloads if ref.is_service])
-        self.own_copies = read_kept(text)
-        self._sites = sites_of(text)
+        self._data = rules.with_fields(self._data, containers=[ref.container for ref in workloads if ref.is_service])
+        self.own_copies = rules.read_kept(text)
+        self._sites = rules.sites_of(text)
         self.id = reservation_id
-        self.name = self._data.description or parse_extras(text).name
+        self.name = self._data.description or rules.parse_extras(text).name
         self._refs = {str(ref.workload_id): ref for ref in workloads}
         self._volumes = {
             name: str(volume.workload_id)
             for volume in self._data.volumes
-            for name in (f"-{volume.workload_id}", format_gwid(reservation_id, volume.workload_id))
+            for name in (f"-{volume.workload_id}", rules.format_gwid(reservation_id, volume.workload_id))
         }
 
     # The form
@@ -108,7 +95,7 @@ class Earlier:
     def _workloads(self) -> Iterator[_Fields]:
         sizes = {str(each.workload_id): each.size for each in self._data.volumes}
         for index, one in enumerate(self._data.containers, 1):
-            resources = container_resources(to_dict(one.capacity))
+            resources = rules.container_resources(to_dict(one.capacity))
             mounted = [(each.mountpoint, self._volumes.get(each.volume_id, "")) for each in one.volumes]
             mounts = {path: (like, sizes.pop(like)) for path, like in mounted if like in sizes}
             folder = DATA_FOLDER if DATA_FOLDER in mounts else next(iter(mounts), "")
@@ -131,9 +118,13 @@ class Earlier:
         if machines := self._data.kubernetes:
             yield {"machines": len(machines), "ssh_keys": "\n".join(machines[0].ssh_keys)}
 
-    def _free_sites(self) -> dict[int, Site]:
+    def _free_sites(self) -> dict[int, rules.Site]:
         """Return the first published name of each container by workload id; none while they are still in use."""
-        return {} if self._reservation.next_action in LIVE else {each.workload_id: each for each in self._sites[::-1]}
+        return (
+            {}
+            if self._reservation.next_action in rules.LIVE
+            else {each.workload_id: each for each in self._sites[::-1]}
+        )
 
     def _signers(self) -> Iterator[_Fields]:
         customer = self._reservation.customer_tid
@@ -195,14 +186,14 @@ class Earlier:
             yield "its variables and options, which only those who take part in it can read"
         if self._has_backups:
             yield "its backups, which you can turn on once it runs"
-        in_use = ", which the earlier app still has" if self._reservation.next_action in LIVE else ""
+        in_use = ", which the earlier app still has" if self._reservation.next_action in rules.LIVE else ""
         copied = {site.name for site in self._free_sites().values()}
         yield from (f"the public name {site.name}{in_use}" for site in self._sites if site.name not in copied)
         own = {network.name for network in self._data.networks}
         is_pinned = bool(self._pinned())
         for ref in self._refs.values():
             lacks = list[str]()
-            if ref.kind is WorkloadKind.container:
+            if ref.kind is rules.WorkloadKind.container:
                 mounts = [mount.volume_id for mount in ref.container.volumes]
                 names = [connection.network_id for connection in ref.container.network_connection]
                 lacks += [
@@ -211,7 +202,7 @@ class Earlier:
                 lacks += [f"network {name}" for index, name in enumerate(names) if index or name not in own]
                 if _has_sealed(ref) and not is_pinned:
                     lacks.append("what is sealed for its node, which takes no orders")
-            elif ref.kind is WorkloadKind.kubernetes and ref.kubernetes.size != 1:
+            elif ref.kind is rules.WorkloadKind.kubernetes and ref.kubernetes.size != 1:
                 lacks.append(f"size {ref.kubernetes.size}; it gets size 1")
             if lacks:
                 yield f"{_title(ref)}: {', '.join(lacks)}"
@@ -221,9 +212,9 @@ class Earlier:
 
     # The draft
 
-    def _container(self, like: str) -> WorkloadRef | None:
+    def _container(self, like: str) -> rules.WorkloadRef | None:
         ref = self._refs.get(like)
-        return ref if ref and ref.kind is WorkloadKind.container else None
+        return ref if ref and ref.kind is rules.WorkloadKind.container else None
 
     def list_names(self) -> list[str]:
         """Return the names of its workloads, in lower case."""
@@ -278,7 +269,7 @@ class Earlier:
         InputError.raise_if_any(problems)
         return remarks
 
-    def _copy_container(self, new: _Fields, ref: WorkloadRef, beside: Mapping[str, WorkloadSpec]) -> list[str]:
+    def _copy_container(self, new: _Fields, ref: rules.WorkloadRef, beside: Mapping[str, WorkloadSpec]) -> list[str]:
         """Copy the other fields, and return what is missing. ``beside`` has the copies on its node by earlier id."""
         old = ref.container
         lacks = []
@@ -316,7 +307,7 @@ def _fit(options: _Fields, neighbours: Sequence[str], *, is_same: bool) -> list[
     return lacks
 
 
-def _title(ref: WorkloadRef) -> str:
+def _title(ref: rules.WorkloadRef) -> str:
     name = ref.options.name if ref.options else ""
     return f"{noun_of(ref.kind.name)} {name or ref.workload_id}"
 
@@ -326,11 +317,11 @@ def _fits_a_line(value: object) -> bool:
     return isinstance(value, str) and value.isprintable() and value == value.rstrip()
 
 
-def _has_sealed(ref: WorkloadRef) -> bool:
+def _has_sealed(ref: rules.WorkloadRef) -> bool:
     """Return whether a workload has sealed secrets that a draft cannot generate again."""
-    is_container = ref.kind is WorkloadKind.container
+    is_container = ref.kind is rules.WorkloadKind.container
     return is_container and bool(ref.container.secret_environment or (ref.options and ref.options.sealed))
 
 
-def _is_public(ref: WorkloadRef) -> bool:
+def _is_public(ref: rules.WorkloadRef) -> bool:
     return any(each.public_ip6 for each in ref.container.network_connection)

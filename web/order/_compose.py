@@ -7,21 +7,8 @@ from typing import NamedTuple
 
 from starlette.datastructures import QueryParams
 
+from ... import drafts
 from ...common.words import count, size
-from ...drafts import (
-    Container,
-    Draft,
-    Pasted,
-    Project,
-    ProjectDraft,
-    Publication,
-    label_from,
-    list_parts,
-    list_reservations,
-    look_up_image,
-    port_in,
-    read_pasted,
-)
 from ...drafts.compose._service_keys import set_memory, set_millicores
 from ...drafts.placement._neighbours import find_meeting_node, list_neighbours
 from ...errors import InputError, Problem
@@ -33,7 +20,7 @@ from ._secrets import read_digest_key
 from ._suggestions import Suggestions
 from ._variables import Variables, ask_for_passwords
 
-_SMALL = Container(cpu=0.25)  # prices are shown for this until a file is pasted
+_SMALL = drafts.Container(cpu=0.25)  # prices are shown for this until a file is pasted
 _WEB_PORTS = ("80", "3000", "5000", "8000", "8080")  # which get a web address by default
 _MAX_PORTS = 8  # of a service, to choose from
 _SIZES = {"cpu": ("Cores of", ""), "memory": ("Memory of", "GiB"), "size": ("Volume", "GiB")}
@@ -60,22 +47,24 @@ class ComposeForm(OrderForm):
     def __init__(self, given: QueryParams, calls: Manager, now: int, *, is_pooled: bool) -> None:
         super().__init__(given, is_pooled=is_pooled)
         self.once |= {name: given.get(name, "") for name in ("file", "web", "to", "port")}
-        self.pasted = Pasted(None, [], [])
+        self.pasted = drafts.Pasted(None, [], [])
         self.sizes = list[Field]()
         self._calls = calls
         self._now = now
         self.variables = Variables(given)
-        self._draft: ProjectDraft | None = None
+        self._draft: drafts.ProjectDraft | None = None
 
     @property
-    def project(self) -> Project | None:
+    def project(self) -> drafts.Project | None:
         """The parsed file; None if it is malformed."""
         return self.pasted.project
 
     @property
     def usual_name(self) -> str:
         """The name in the file, or else that of its first service."""
-        return (self.project.name or label_from(next(iter(self.project.services))) if self.project else "") or "app"
+        return (
+            self.project.name or drafts.label_from(next(iter(self.project.services))) if self.project else ""
+        ) or "app"
 
     @property
     def is_named(self) -> bool:
@@ -91,13 +80,13 @@ class ComposeForm(OrderForm):
         super().read()
         self.sizes = []
         self.requirements.containers = [_SMALL]
-        self.needs = list_parts(self._calls.registry, self.requirements)
+        self.needs = drafts.list_parts(self._calls.registry, self.requirements)
         if not self.once["file"].strip():
             self.errors["file"] = "Paste your Compose file here."
             return
         typed_name = self.once["name"].strip().lower()
-        app_name = typed_name if is_name(typed_name) else label_from(typed_name)
-        self.pasted = read_pasted(self.once["file"], self.variables.values, name=app_name)
+        app_name = typed_name if is_name(typed_name) else drafts.label_from(typed_name)
+        self.pasted = drafts.read_pasted(self.once["file"], self.variables.values, name=app_name)
         self.errors.update(ask_for_passwords(self.pasted))
         if self.pasted.problems:
             self.errors["file"] = "Correct what is listed below."
@@ -115,7 +104,7 @@ class ComposeForm(OrderForm):
             return
         project.readings = [each for each in project.readings if not each.refusal]  # which are listed already
         try:
-            self._draft = ProjectDraft(self._calls, project, self._now, read_digest_key(self.given))
+            self._draft = drafts.ProjectDraft(self._calls, project, self._now, read_digest_key(self.given))
             self.needs = [self._draft.part]
         except InputError as error:
             self.note(error)
@@ -125,11 +114,11 @@ class ComposeForm(OrderForm):
         services = self.project.services.values() if self.project else ()
         networks = {network for service in services for network in service.shared_networks}
         if networks and not self.requirements.nodes:
-            neighbours = list_neighbours(list_reservations(self._calls, tid).entries, "")
+            neighbours = list_neighbours(drafts.list_reservations(self._calls, tid).entries, "")
             if node_id := find_meeting_node(self._calls, networks, neighbours, self.requirements):
                 self.requirements.nodes = [node_id]
 
-    def _read_sizes(self, project: Project) -> None:
+    def _read_sizes(self, project: drafts.Project) -> None:
         for name, service in project.services.items():
             if typed := self._size(f"cpu.{name}", Decimal(service.millicores) / 1000, service.stated):
                 with self.field(f"cpu.{name}"):
@@ -163,14 +152,14 @@ class ComposeForm(OrderForm):
         name, _, port = target.rpartition(":")
         if self.project is None:
             return False
-        known = look_up_image(self.project.services[name].image)
+        known = drafts.look_up_image(self.project.services[name].image)
         return not known.is_database and port in (*_WEB_PORTS, str(known.port))
 
     def suggest(self, suggestions: Suggestions) -> None:
         """Give a file that opens the port of a website a web address, unless it has one."""
         if self.project:
             is_wanted = self._is_website(self.target) and not any(name.origin.source for name in self.names)
-            name = label_from(self.once["name"]) or self.usual_name
+            name = drafts.label_from(self.once["name"]) or self.usual_name
             suggestions.fill_address(self.once, name if is_wanted else "")
 
     @property
@@ -179,16 +168,16 @@ class ComposeForm(OrderForm):
         targets = dict(self.targets())
         return self.once["to"] if self.once["to"] in targets else next(iter(targets), "")
 
-    def _read_web_address(self, project: Project) -> None:
+    def _read_web_address(self, project: drafts.Project) -> None:
         if not self.once["web"].strip():
             return
         name, _, typed = self.target.rpartition(":")
         port = 0
         with self.field("port"):
-            if not (port := port_in(typed or self.once["port"])):
+            if not (port := drafts.port_in(typed or self.once["port"])):
                 raise InputError(f"type the port on which {name} listens, such as 80 or 8000")
         with self.field("web"):
-            project.services[name].publish.append(Publication(self.once["web"], port, origin=Problem("", "web")))
+            project.services[name].publish.append(drafts.Publication(self.once["web"], port, origin=Problem("", "web")))
             project.notes = project.notes_without_ports([name])
 
     def problems(self) -> list[str]:
@@ -223,7 +212,7 @@ class ComposeForm(OrderForm):
             sizes.append(f"{size(sum(disk.size for disk in disks), 'GiB')} of disk")
         return f"{self.project.name or 'The file'} has {has}", "" if self.is_pooled else ", ".join(sizes)
 
-    def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:  # noqa: ARG002 - it needs such a node
+    def draft(self, tid: int, more: Fields, *, takes_names: bool) -> drafts.Draft:  # noqa: ARG002 - it needs such a node
         """Return the order with complete and sealed data."""
         if self._draft is None:
             raise InputError("correct the file first")

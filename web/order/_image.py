@@ -8,26 +8,7 @@ from typing import ClassVar
 
 from starlette.datastructures import QueryParams
 
-from ...drafts import (
-    Container,
-    Draft,
-    KnownImage,
-    Part,
-    Publication,
-    Spec,
-    WorkloadSpec,
-    default_image,
-    image_address,
-    label_from,
-    list_parts,
-    look_up_image,
-    make_draft,
-    port_in,
-    read_requirements_spec,
-    split_command,
-    ssh_keys_of,
-    variables_of,
-)
+from ... import drafts
 from ...errors import InputError, Problem, WorkloadManagerError
 from ...models.manager import Manager
 from ...rules import MAX_NAME, image_form, name_problem
@@ -46,16 +27,16 @@ _MIN_MILLICORES = 10
 
 
 @dataclass(kw_only=True)
-class _Container(Container):
+class _Container(drafts.Container):
     """A container that may copy an earlier one."""
 
     likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
     usual_folder: str = DATA_FOLDER  # of its first disk
 
     @property
-    def known(self) -> KnownImage:
+    def known(self) -> drafts.KnownImage:
         """What is known of its image."""
-        return look_up_image(self.image, self.environment)
+        return drafts.look_up_image(self.image, self.environment)
 
 
 class ImageForm(OrderForm):
@@ -94,7 +75,7 @@ class ImageForm(OrderForm):
     def suggest_image(self) -> None:
         """Give the last service an image that this grid can run. Call it after `read`."""
         with suppress(WorkloadManagerError):  # no node has capacity
-            self.parts["container"][-1]["image"] = default_image(self._calls, self.requirements)
+            self.parts["container"][-1]["image"] = drafts.default_image(self._calls, self.requirements)
 
     def suggest(self, suggestions: Suggestions) -> None:
         """Give the first service a web address, unless it is a database. Only a known image gets a port."""
@@ -103,7 +84,7 @@ class ImageForm(OrderForm):
         first = self.services[0]
         typed = self.parts["container"][0]
         may_be_website = image_form(first.image) == "docker" and not first.known.is_database
-        name = label_from(self.once["name"]) or self.usual_name
+        name = drafts.label_from(self.once["name"]) or self.usual_name
         suggestions.fill_address(typed, name if may_be_website else "")
         suggestions.fill_port(typed, first.known.port if may_be_website else 0)
 
@@ -141,7 +122,7 @@ class ImageForm(OrderForm):
             with self.field(f"machines-{index}"):
                 requirements.machines += number_of(typed["machines"], maximum=250)
             with self.field(f"ssh_keys-{index}"):
-                requirements.ssh_keys = ssh_keys_of(typed["ssh_keys"], "this")
+                requirements.ssh_keys = drafts.ssh_keys_of(typed["ssh_keys"], "this")
         self.names = [name for each in self.services for name in each.publish]
         if not any(name.partition("-")[0] in _SIZES for name in self.errors):
             try:
@@ -149,7 +130,7 @@ class ImageForm(OrderForm):
             except InputError as error:
                 self.note(error)
 
-    def _read_postgres(self) -> list[Container]:
+    def _read_postgres(self) -> list[drafts.Container]:
         """Return the container of the added PostgreSQL. An order has at most one."""
         del self.parts["postgres"][1:]
         if not self.parts["postgres"]:
@@ -161,9 +142,9 @@ class ImageForm(OrderForm):
         self._copies["containers"].append(Copy(""))
         return [self.postgres.read(self.services)]
 
-    def _list_needs(self) -> list[Part]:
+    def _list_needs(self) -> list[drafts.Part]:
         """Return what each part needs of its node, with the options that it copies."""
-        parts = list_parts(self._calls.registry, self.requirements)
+        parts = drafts.list_parts(self._calls.registry, self.requirements)
         for index, container in enumerate(self.services):
             if self.earlier and self.earlier.has_options(self.parts["container"][index]["like"], *container.likes):
                 parts[index] = parts[index]._replace(needs=parts[index].needs | {"options"})
@@ -197,7 +178,7 @@ class ImageForm(OrderForm):
     def _container(self, index: int, typed: Mapping[str, str]) -> _Container:
         one = _Container()
         with self.field(f"image-{index}"):
-            one.image = image_address(typed["image"])
+            one.image = drafts.image_address(typed["image"])
         if not one.image and "flist" not in typed["image"]:  # the error would mention flists
             self.errors[f"image-{index}"] = "Type the name of an image in small letters, such as nginx:1.27."
         with self.field(f"cpu-{index}"):
@@ -205,7 +186,7 @@ class ImageForm(OrderForm):
         with self.field(f"memory-{index}"):
             one.memory = 0 if self._is_unlimited(typed["memory"]) else size_of(typed["memory"], "MiB")
         with self.field(f"command-{index}"):
-            if command := split_command(typed["command"]):
+            if command := drafts.split_command(typed["command"]):
                 one.options = {"command": command}
         if name := typed["service"].strip().lower():
             one.options = {**one.options, "name": name}
@@ -242,26 +223,26 @@ class ImageForm(OrderForm):
             self.errors[f"secrets-{index}"] = f"This image starts only with a password. Type one after {name}="
             self.asked_passwords[index] = name
 
-    def _web_address(self, index: int, typed: Mapping[str, str]) -> list[Publication]:
+    def _web_address(self, index: int, typed: Mapping[str, str]) -> list[drafts.Publication]:
         port = 0
-        names = list[Publication]()
+        names = list[drafts.Publication]()
         with self.field(f"port-{index}"):
-            if not (port := port_in(typed["port"])) and typed["web"].strip():
+            if not (port := drafts.port_in(typed["port"])) and typed["web"].strip():
                 raise InputError("type the port to which the public name leads, such as 80 or 8000; or empty the name")
         with self.field(f"web-{index}"):
             if typed["web"].strip():
-                names.append(Publication(typed["web"], port, origin=Problem("", f"web[{index - 1}]")))
+                names.append(drafts.Publication(typed["web"], port, origin=Problem("", f"web[{index - 1}]")))
         return names
 
     def _environment(self, index: int, typed: Mapping[str, str], one: _Container) -> list[str]:
         """Set a container's variables and secrets. Return the names of the secrets that keep their sealed value."""
         kept = list[str]()
         with self.field(f"variables-{index}"):
-            one.environment = variables_of(_lines(typed["variables"]))
+            one.environment = drafts.variables_of(_lines(typed["variables"]))
         with self.field(f"secrets-{index}"):
             if not all(re.match(r"[^\s=]+=", line) for _, line in _lines(typed["secrets"])):  # never quote the line
                 raise InputError("write each variable in a line of its own, as NAME=VALUE, with no space before =")
-            secrets = variables_of(_lines(typed["secrets"]))
+            secrets = drafts.variables_of(_lines(typed["secrets"]))
             kept = [
                 name
                 for name in (self.earlier.secrets(typed["like"]) if self.earlier else ())
@@ -274,9 +255,9 @@ class ImageForm(OrderForm):
                 raise InputError(f"{empty[0]} has no value")
         return kept
 
-    def draft(self, tid: int, more: Fields, *, takes_names: bool) -> Draft:
+    def draft(self, tid: int, more: Fields, *, takes_names: bool) -> drafts.Draft:
         """Return the order with complete data. `requirements` has to name the node of each part by its id."""
-        spec = read_requirements_spec(self.requirements)
+        spec = drafts.read_requirements_spec(self.requirements)
         unlike = self.earlier.copy(spec, self._copies, self.requirements.nodes, tid) if self.earlier else []
         if self.postgres:
             self.postgres.start_first(spec, self.requirements.nodes)
@@ -286,13 +267,13 @@ class ImageForm(OrderForm):
                 workload.options.public.setdefault("name", free_name(stem, taken))
         if self.earlier:
             self.own_copies.update(self.earlier.own_copies)
-        draft = make_draft(self._calls, tid, self.requirements, more, self._now, spec, kept=self.own_copies)
+        draft = drafts.make_draft(self._calls, tid, self.requirements, more, self._now, spec, kept=self.own_copies)
         self._collect_passwords(spec, draft)
         draft.remarks.extend(unlike)
         draft.remarks.extend(remark for service in self.services for remark in _warn_of_folder(service))
         return draft
 
-    def _collect_passwords(self, spec: Spec, draft: Draft) -> None:
+    def _collect_passwords(self, spec: drafts.Spec, draft: drafts.Draft) -> None:
         """Take note of the passwords that only the review shows. They get a box there, in place of a remark."""
         if self.postgres and self.postgres.made_password:
             self.passwords["PostgreSQL"] = self.postgres.made_password
@@ -326,7 +307,7 @@ def _warn_of_folder(service: _Container) -> Iterator[str]:
         yield f"Only what {image} writes to {DATA_FOLDER} is on its volume. Check that it keeps its data there."
 
 
-def _list_default_names(spec: Spec) -> Iterator[tuple[WorkloadSpec, str]]:
+def _list_default_names(spec: drafts.Spec) -> Iterator[tuple[drafts.WorkloadSpec, str]]:
     """Yield each container and volume with its default name."""
     paths = {}
     for container in spec.select("containers"):
@@ -336,13 +317,13 @@ def _list_default_names(spec: Spec) -> Iterator[tuple[WorkloadSpec, str]]:
             paths[mount["volume_id"]] = mount["mountpoint"]
     for volume in spec.select("volumes"):
         path = paths.get(f"-{volume.fields.get('workload_id')}", "")
-        stem = label_from(path.rstrip("/").rpartition("/")[2])
+        stem = drafts.label_from(path.rstrip("/").rpartition("/")[2])
         yield volume, "disk" if name_problem(stem, MAX_NAME) else stem
 
 
 def _stem_of(image: str) -> str:
     """Return a name from an image: ``nginx`` for ``docker://docker.io/library/nginx:1.27``."""
-    stem = label_from(re.split("[:.]", image.partition("@")[0].rpartition("/")[2])[0])
+    stem = drafts.label_from(re.split("[:.]", image.partition("@")[0].rpartition("/")[2])[0])
     return "app" if name_problem(stem, MAX_NAME) else stem
 
 

@@ -7,30 +7,13 @@ from secrets import token_urlsafe
 
 from starlette.datastructures import QueryParams
 
+from ... import rules
 from ...apps.operations._ordering import review_draft
 from ...drafts import compute_payment_deadline, dns_records, label_from
 from ...drafts.placement._duration import find_default_duration
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSite
-from ...rules import (
-    LIVE,
-    Case,
-    PaymentState,
-    Price,
-    Purpose,
-    Terms,
-    is_name,
-    names_by_node,
-    node_resources,
-    open_case,
-    options_of,
-    placements_of,
-    signed_bytes,
-    sites_of,
-    with_fields,
-    with_signature,
-    workloads_of,
-)
+from ...rules import Case
 from ...rules.lifecycle._renewing import FOREVER
 from ...rules.money._prices import compute_rates
 from ...rules.status._renewals import describe_consent
@@ -58,7 +41,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
         return None
     if offer.is_private and not form.once["time"]:
         seconds = find_default_duration(calls, offer.nodes[0].farm_id)
-    more |= {"description": "" if is_name(typed) else typed, "expiration_reservation": now + seconds}
+    more |= {"description": "" if rules.is_name(typed) else typed, "expiration_reservation": now + seconds}
     if offer.price:
         more["expiration_provisioning"] = compute_payment_deadline(now, now + seconds)
     form.requirements.network = name
@@ -68,8 +51,8 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
         checked, notes = review_draft(calls, tid, name, draft, form.own_copies)
     made = checked.reservation
     case = _case_of(page, checked)
-    after = with_signature(case, Purpose.customer, tid, now)
-    text = signed_bytes("bound", json=made.json, purpose=Purpose.customer, reservation_id=0, tid=tid)
+    after = rules.with_signature(case, rules.Purpose.customer, tid, now)
+    text = rules.signed_bytes("bound", json=made.json, purpose=rules.Purpose.customer, reservation_id=0, tid=tid)
     warnings = warnings_in(page, case) if checked.status.warnings else []
     remarks = [*_limits(form, offer, case), *_worded(page, offer, notes), *_describe_backups(case)]
     secrets = form.secrets()
@@ -86,14 +69,14 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
             *_records(calls, checked.status.sites),
             *terms_of_order(page, case),
             *keep_in_mind(warnings, remarks),
-            ("Afterwards", afterwards(page, after, Purpose.customer, tid)),
+            ("Afterwards", afterwards(page, after, rules.Purpose.customer, tid)),
         ],
         "total": "" if offer.asked else sum_of(case.terms.prices),
         "seconds": seconds,
         "renewal": None if offer.is_private else {"until": FOREVER, "text": describe_consent(FOREVER)},
         "passwords": form.passwords,
         "button": "Sign and deploy" if offer.is_private else "Sign the order",
-        **signing(page, Purpose.customer, tid, text),
+        **signing(page, rules.Purpose.customer, tid, text),
         "json": made.json,
         "token": token_urlsafe(),
         "access": draft.access,
@@ -104,10 +87,10 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
 def _name_of(calls: Manager, form: OrderForm, tid: int) -> str:
     """Return the name of the app. A default name that is taken gets a number."""
     typed = form.once["name"].strip().lower()
-    stem = typed if is_name(typed) else label_from(typed) or form.usual_name
+    stem = typed if rules.is_name(typed) else label_from(typed) or form.usual_name
 
     def is_taken(name: str) -> bool:
-        return bool(calls.reservation_list(customer_tid=tid, state=list(LIVE), name=name).reservations)
+        return bool(calls.reservation_list(customer_tid=tid, state=list(rules.LIVE), name=name).reservations)
 
     if not is_taken(stem):
         return stem
@@ -168,21 +151,23 @@ def _case_of(page: PageRequest, checked: ReservationWithStatus) -> Case:
     made = checked.reservation
     status = checked.status
     made.id = 0
-    placements = placements_of(made.data_reservation)
+    placements = rules.placements_of(made.data_reservation)
     owners = {placement.node_id: page.location(placement.node_id).farmer_tid for placement in placements}
     prices = tuple(
-        Price(price.farm_id, price.farmer_tid, price.amount, price.currency, price.account, price.monthly)
+        rules.Price(price.farm_id, price.farmer_tid, price.amount, price.currency, price.account, price.monthly)
         for price in status.prices
     )
-    free = tuple({payment.farmer_tid for payment in status.payments if payment.state == PaymentState.free})
-    terms = Terms(owners=owners, prices=prices, priced=page.deadline_time, free=free, sites=sites_of(made.json))
-    terms = with_fields(terms, grace=status.grace, is_private=status.private)
+    free = tuple({payment.farmer_tid for payment in status.payments if payment.state == rules.PaymentState.free})
+    terms = rules.Terms(
+        owners=owners, prices=prices, priced=page.deadline_time, free=free, sites=rules.sites_of(made.json)
+    )
+    terms = rules.with_fields(terms, grace=status.grace, is_private=status.private)
     farmers = sorted(set(owners.values()))
-    options = options_of(made.json)
-    reserved = node_resources(workloads_of(made.data_reservation, options))
+    options = rules.options_of(made.json)
+    reserved = rules.node_resources(rules.workloads_of(made.data_reservation, options))
     tariffs = page.site.context.parties((), owners).tariffs
-    terms = with_fields(terms, rates=compute_rates(reserved, tariffs, names_by_node(terms.sites)))
-    return open_case(
+    terms = rules.with_fields(terms, rates=compute_rates(reserved, tariffs, rules.names_by_node(terms.sites)))
+    return rules.open_case(
         made, farmers=farmers, placements=placements, customer_signed=False, terms=terms, options=options
     ).case
 
@@ -192,4 +177,4 @@ def register(page: PageRequest, given: QueryParams) -> str:
     tid = page.caller.tid or person_of(page.site.context, given.get("tid", ""))
     order = {"customer_tid": tid, "json": given.get("json", "")}
     made = page.calls.reservation_register(reservation=order, idempotency_key=given.get("token", ""))
-    return sign_path(made.id, Purpose.customer, tid)
+    return sign_path(made.id, rules.Purpose.customer, tid)

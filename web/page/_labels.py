@@ -4,19 +4,9 @@ import re
 from collections import Counter
 from unicodedata import bidirectional
 
+from ... import rules
 from ...common.words import as_sentence, count
-from ...rules import (
-    Case,
-    Site,
-    WorkloadKind,
-    WorkloadOptions,
-    WorkloadRef,
-    WorkloadStatus,
-    describe_options,
-    label_of,
-    remove_workloads,
-    workloads_of,
-)
+from ...rules import Case
 
 _MAX_ID_LENGTH = 14
 _MAX_TITLE_LENGTH = 80
@@ -53,22 +43,22 @@ def sentence_of(message: str) -> str:
     return as_sentence(message).replace("?.", "?")
 
 
-def number_of_part(status: WorkloadStatus) -> int:
+def number_of_part(status: rules.WorkloadStatus) -> int:
     """Return a workload's id within its reservation. Unlike `parse_gwid`, it also works for a dry run."""
     return int(status.workload_id.rpartition("-")[2])
 
 
-def part_name(case: Case, status: WorkloadStatus) -> str:
+def part_name(case: Case, status: rules.WorkloadStatus) -> str:
     """Return the name of a service or another part of an app, or else its kind and id, as ``volume 7-2``."""
     number = number_of_part(status)
-    kind = next(WorkloadKind(each.kind) for each in case.placements if each.workload_id == number)
+    kind = next(rules.WorkloadKind(each.kind) for each in case.placements if each.workload_id == number)
     return name_disk(status.name) or f"{noun_of(kind.name)} {status.workload_id}"
 
 
 def part_label(case: Case, number: int) -> str:
     """Return the name of a workload, or else its id."""
     name = next((each.name for each in case.options if each.workload_id == number), "")
-    return name_disk(name) or label_of(case, number)
+    return name_disk(name) or rules.label_of(case, number)
 
 
 def short(node_id: str) -> str:
@@ -84,18 +74,18 @@ def one_line(text: str, max_length: int) -> str:
 
 def present(case: Case) -> Case:
     """Return a reservation without the workloads that revisions removed, even if nodes still have them."""
-    return remove_workloads(case, case.removed) if case.removed else case
+    return rules.remove_workloads(case, case.removed) if case.removed else case
 
 
 def kinds_of(case: Case) -> str:
     """Count the workloads, as ``1 volume, 2 services``. Networks are named only if there is nothing else."""
-    refs = workloads_of(present(case).reservation.data_reservation, case.options)
+    refs = rules.workloads_of(present(case).reservation.data_reservation, case.options)
     counted = Counter(ref.kind.name for ref in refs if not ref.is_backup)
     others = [count(number, noun_of(kind)) for kind, number in counted.items() if kind != "network"]
     return ", ".join(others) or count(counted["network"], "network")
 
 
-def image_of(ref: WorkloadRef) -> str:
+def image_of(ref: rules.WorkloadRef) -> str:
     """Return the image of a container, as people write it."""
     return as_typed(ref.container.flist)
 
@@ -112,15 +102,15 @@ def as_typed(image: str) -> str:
     return rest if first == "library" and slash and "/" not in rest else name
 
 
-def variables_of(ref: WorkloadRef) -> list[str]:
+def variables_of(ref: rules.WorkloadRef) -> list[str]:
     """Return the environment of a container, a line for each variable."""
     plain = [f"{name}={value}" for name, value in ref.container.environment.items()]
     return plain + [f"{name}, which only its node can read" for name in ref.container.secret_environment]
 
 
-def option_lines(options: WorkloadOptions | None, entrypoint: str) -> list[tuple[str, str]]:
+def option_lines(options: rules.WorkloadOptions | None, entrypoint: str) -> list[tuple[str, str]]:
     """Return the options of a container as ``(label, text)``. What the customer typed is shown unchanged."""
-    lines = describe_options(options, entrypoint)
+    lines = rules.describe_options(options, entrypoint)
     return [(label, _reword_option(label, text)) for label, text in lines]
 
 
@@ -135,7 +125,7 @@ def in_backup_words(text: str) -> str:
     return text.replace(" snapshot", " backup")
 
 
-def contents_of(ref: WorkloadRef, digest: str = "") -> list[tuple[str, str]]:
+def contents_of(ref: rules.WorkloadRef, digest: str = "") -> list[tuple[str, str]]:
     """Return a container's image, options and variables as ``(label, text)``. Only parties may see them."""
     return [
         ("image", image_of(ref)),
@@ -161,6 +151,6 @@ def line_of(case: Case) -> str:
     return isolated(one_line(title_of(case), _MAX_TITLE_LENGTH))
 
 
-def describe_site(case: Case, site: Site) -> str:
+def describe_site(case: Case, site: rules.Site) -> str:
     """Return what a name publishes, as ``https://choir.gw.example: port 80 of service web``."""
     return f"https://{site.name}: port {site.port} of service {part_label(case, site.workload_id)}"

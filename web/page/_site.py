@@ -11,15 +11,7 @@ from starlette.datastructures import QueryParams
 from starlette.requests import Request as HttpRequest
 from starlette.responses import Response
 
-from ...actors import (
-    Caller,
-    Context,
-    Request,
-    Role,
-    offline_nodes,
-    sees_queues,
-    with_visible_results,
-)
+from ... import actors
 from ...address import parse_address
 from ...bcdb import origin_name
 from ...common.words import span
@@ -65,9 +57,9 @@ class Site:
     """
 
     title: str
-    context: Context
-    ask: Callable[[str, Request], object]
-    who: Callable[[HttpRequest], Caller]
+    context: actors.Context
+    ask: Callable[[str, actors.Request], object]
+    who: Callable[[HttpRequest], actors.Caller]
     log_in: Callable[[HttpRequest, str, Response], Response]
     log_out: Callable[[HttpRequest, Response], Response]
     health: Callable[[], Health]
@@ -243,17 +235,17 @@ class PageRequest:
     @property
     def sets_up(self) -> bool:
         """Whether the user may add people, farms and nodes for others."""
-        return self.caller.role in (Role.operator, Role.guest)
+        return self.caller.role in (actors.Role.operator, actors.Role.guest)
 
     @property
     def sees_nodes(self) -> bool:
         """Whether the user may see how nodes and the server are doing."""
-        return sees_queues(self.caller)
+        return actors.sees_queues(self.caller)
 
     @property
     def may_delete(self) -> bool:
         """Whether the user may delete reservations of others."""
-        return self.caller.role is Role.operator
+        return self.caller.role is actors.Role.operator
 
     def left(self, until: int) -> str:
         """Return how much time is left until a deadline."""
@@ -268,14 +260,14 @@ class PageRequest:
 
     def make_call(self, name: str, arguments: Mapping[str, object]) -> object:
         """Make a call as the user. Pages use ``calls``, whose arguments and replies have types."""
-        return self.site.ask(name, Request(arguments, self.caller))
+        return self.site.ask(name, actors.Request(arguments, self.caller))
 
     def cases(self, ids: Iterable[int]) -> list[Case]:
         """Return reservations in the order of ``ids``, with the results that the user may read. Skips missing ones."""
         context = self.site.context
         with context.store.read() as reader:
             found = map(context.documents.readable, reader.get_each(ids))
-            return [with_visible_results(self.caller, case) for case in found if case is not None]
+            return [actors.with_visible_results(self.caller, case) for case in found if case is not None]
 
     def _person(self, tid: int) -> str:
         """Return the name of a user."""
@@ -313,7 +305,7 @@ class PageRequest:
     def offline_for(self, node_id: str) -> int:
         """Return for how many seconds a node has been offline, or 0."""
         if node_id not in self._offline_since:
-            self._offline_since[node_id] = offline_nodes(self.site.context, (node_id,)).get(node_id, self.now)
+            self._offline_since[node_id] = actors.offline_nodes(self.site.context, (node_id,)).get(node_id, self.now)
         return self.now - self._offline_since[node_id]
 
     def link(self, **changes: object) -> str:
