@@ -18,20 +18,16 @@ from ....errors import NotFound
 from ..._command import Misuse, command
 from ..._entries import KEPT, refuse_nothing
 from ..._lazy import address, drafts, schema
+from ..._option_groups import with_option_group
 from ..._session import Session
 from ..._text import FARM_COLUMNS, INDENT, Style, describe, describe_mapping
 from .. import _balance  # noqa: F401 - it declares farm deposit
 from ._farm_accept import (
-    Accept,
-    MaxCpu,
-    MaxCredit,
-    MaxDisk,
-    MaxMemory,
-    MaxTime,
     NoAccept,
     NoRefuse,
     Refuse,
     RuleChanges,
+    RuleFlags,
     customer_arguments,
     describe_refused,
     describe_rule,
@@ -56,8 +52,6 @@ CONTACT = "How customers reach you, such as a mail address or a phone number."
 Contact: TypeAlias = Annotated[str | None, Option(metavar="TEXT", help=CONTACT)]
 GRACE = "How long an expired reservation keeps its data, as 7d (the default); 0 deletes it at once."
 Grace: TypeAlias = Annotated[str, Option(metavar="TIME", help=GRACE)]
-PREPAID = "Offer balances: what a customer's deposits cover starts without your confirmation."
-Prepaid: TypeAlias = Annotated[bool | None, Option("--prepaid/--no-prepaid", help=PREPAID, show_default=False)]
 Iban = Annotated[str, Option("--iban", metavar="IBAN", help="Where to pay, in place of --wallet; it gives QR codes.")]
 Holder = Annotated[str, Option(metavar="NAME", help="The holder of that account, as your bank has the name.")]
 Farm = Annotated[str, Argument(metavar="ID|NAME", help="The farm's id or name.")]
@@ -73,6 +67,7 @@ By = StrEnum("By", ["month", "payment"])
     'green-valley --price EUR:cru=3,mru=2,hru=0.05,sru=0.1 --wallet "BE68 …" --contact bob@example.org',
     "club --accept everybody --max-cpu 2 --max-memory 4GiB --max-disk 50GiB --max-time 30d",
 )
+@with_option_group
 def add_farm(
     session: Session,
     name: Name,
@@ -82,27 +77,19 @@ def add_farm(
     wallet: Wallets = None,
     iban: Iban = "",
     holder: Holder = "",
-    prepaid: Prepaid = None,
     contact: Contact = None,
     grace: Grace = "",
-    accept: Accept = None,
-    max_cpu: MaxCpu = "",
-    max_memory: MaxMemory = "",
-    max_disk: MaxDisk = "",
-    max_time: MaxTime = "",
-    max_credit: MaxCredit = "",
+    typed: RuleFlags,
 ) -> None:
     """Add a farm. Adding the same one again changes nothing but what the options set."""
     fields = _fields(price, wallet, contact, grace) | bank_arguments(iban, holder, wallet)
-    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time, max_credit)
-    if prepaid is not None:
-        limits["prepaid"] = prepaid
+    limits = limit_arguments(typed)
     farmer_tid = drafts.user_of(session.manager, farmer) if farmer else _logged_in_user(session)
     known = 0
-    if accept:
+    if typed.accept:
         with suppress(NotFound):
             known = session.manager.directory.find_farm(name).id
-    rule = customer_arguments(session, accept or (), farm_id=known) | limits
+    rule = customer_arguments(session, typed.accept or (), farm_id=known) | limits
     farm = session.manager.directory.add_farm(name=name, farmer_tid=farmer_tid)
     _change(session, farm.id, fields, rule)
     is_own = session.server and not farmer
@@ -142,6 +129,7 @@ def show_farm(session: Session, farm: Farm) -> None:
     "1 --refuse mallory",
     "1 --accept everybody --max-cpu 2 --max-memory 4GiB --max-disk 50GiB --max-time 30d",
 )
+@with_option_group
 def edit_farm(
     session: Session,
     farm: Farm,
@@ -152,18 +140,12 @@ def edit_farm(
     wallet: Wallets = None,
     iban: Iban = "",
     holder: Holder = "",
-    prepaid: Prepaid = None,
     contact: Contact = None,
     grace: Grace = "",
-    accept: Accept = None,
     no_accept: NoAccept = None,
     refuse: Refuse = None,
     no_refuse: NoRefuse = None,
-    max_cpu: MaxCpu = "",
-    max_memory: MaxMemory = "",
-    max_disk: MaxDisk = "",
-    max_time: MaxTime = "",
-    max_credit: MaxCredit = "",
+    typed: RuleFlags,
 ) -> None:
     """Rename a farm, give it to another farmer, or set its prices, accounts and contact, and whom it accepts.
 
@@ -171,17 +153,16 @@ def edit_farm(
     keep their prices and grace. --accept adds to the accepted customers, and also starts their waiting reservations.
     """
     fields = _fields(price, wallet, contact, grace) | bank_arguments(iban, holder, wallet)
-    limits = limit_arguments(max_cpu, max_memory, max_disk, max_time, max_credit)
-    if prepaid is not None:
-        limits["prepaid"] = prepaid
+    limits = limit_arguments(typed)
     limits |= refusal_arguments(session, refuse or (), no_refuse or ())
-    refuse_nothing(name, farmer, fields, accept, no_accept, limits)
+    refuse_nothing(name, farmer, fields, typed.accept, no_accept, limits)
     farm_id = drafts.farm_of(session.manager, farm)
     if name:
         fields["name"] = name
     if farmer:
         fields["farmer_tid"] = drafts.user_of(session.manager, farmer)
-    _change(session, farm_id, fields, customer_arguments(session, accept or (), no_accept or (), farm_id) | limits)
+    rule = customer_arguments(session, typed.accept or (), no_accept or (), farm_id) | limits
+    _change(session, farm_id, fields, rule)
     if farmer:
         session.note(KEPT)
 

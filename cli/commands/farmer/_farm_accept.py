@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, TypeAlias, TypedDict
 
@@ -24,20 +25,29 @@ ACCEPT = "A customer whose reservations start on credit, without your confirmati
 everybody, for all reservations that cost nothing; or nobody, to remove the accept rule."
 NO_ACCEPT = "Undo --accept for a customer, or for everybody; can be repeated."
 _LIMIT = "With --accept everybody: {}; none removes the limit."
-Accept: TypeAlias = Annotated[list[str] | None, Option(metavar="TID|NAME", help=ACCEPT)]
+_DISK = _LIMIT.format("the disk space of one customer, as 50GiB")
+_TIME = _LIMIT.format("how far ahead a reservation can end, as 7d")
 NoAccept: TypeAlias = Annotated[list[str] | None, Option("--no-accept", metavar="TID|NAME", help=NO_ACCEPT)]
-MaxCpu = Annotated[str, Option(metavar="CORES", help=_LIMIT.format("the cores of one customer, as 2 or 0.5"))]
-MaxMemory = Annotated[str, Option(metavar="SIZE", help=_LIMIT.format("the memory of one customer, as 4GiB"))]
-MaxDisk = Annotated[str, Option(metavar="SIZE", help=_LIMIT.format("the disk space of one customer, as 50GiB"))]
-MaxTime = Annotated[str, Option(metavar="DURATION", help=_LIMIT.format("how far ahead a reservation can end, as 7d"))]
-MaxCredit = Annotated[
-    str, Option(metavar="AMOUNT", help="What a trusted customer can owe you; none removes the limit.")
-]
+CREDIT = "What a trusted customer can owe you; none removes the limit."
+PREPAID = "Offer balances: what a customer's deposits cover starts without your confirmation."
 REFUSE = "A customer who can no longer order, extend or enlarge anything here; can be repeated."
 Refuse: TypeAlias = Annotated[list[str] | None, Option(metavar="TID|NAME", help=REFUSE)]
 NoRefuse: TypeAlias = Annotated[list[str] | None, Option("--no-refuse", metavar="TID|NAME", help="Undo --refuse.")]
 
 _NO_LIMIT = frozenset({"none", "no", "unlimited", "0"})
+
+
+@dataclass(frozen=True, kw_only=True)
+class RuleFlags:
+    """The options of ``farm add`` and ``farm edit`` that set the rule, as they were typed."""
+
+    prepaid: Annotated[bool | None, Option("--prepaid/--no-prepaid", help=PREPAID, show_default=False)] = None
+    accept: Annotated[list[str] | None, Option(metavar="TID|NAME", help=ACCEPT)] = None
+    max_cpu: Annotated[str, Option(metavar="CORES", help=_LIMIT.format("the cores of one customer, as 2 or 0.5"))] = ""
+    max_memory: Annotated[str, Option(metavar="SIZE", help=_LIMIT.format("the memory of one customer, as 4GiB"))] = ""
+    max_disk: Annotated[str, Option(metavar="SIZE", help=_DISK)] = ""
+    max_time: Annotated[str, Option(metavar="DURATION", help=_TIME)] = ""
+    max_credit: Annotated[str, Option(metavar="AMOUNT", help=CREDIT)] = ""
 
 
 class RuleChanges(TypedDict, total=False):
@@ -56,19 +66,21 @@ class RuleChanges(TypedDict, total=False):
     admit: list[int]
 
 
-def limit_arguments(cpu: str, memory: str, disk: str, time: str, credit: str) -> RuleChanges:
+def limit_arguments(typed: RuleFlags) -> RuleChanges:
     """Return the arguments of `farms_accept` for the limits that are given."""
     limits = RuleChanges()
-    if cpu:
-        limits["millicores"] = _read_limit(cpu, "--max-cpu", millicores_in)
-    if memory:
-        limits["memory"] = _read_limit(memory, "--max-memory", partial(size_in, unit="MiB"))
-    if disk:
-        limits["disk"] = _read_limit(disk, "--max-disk", partial(size_in, unit="GiB"))
-    if time:
-        limits["seconds"] = _read_limit(time, "--max-time", _seconds_in)
-    if credit:
-        limits["credit"] = credit
+    if typed.max_cpu:
+        limits["millicores"] = _read_limit(typed.max_cpu, "--max-cpu", millicores_in)
+    if typed.max_memory:
+        limits["memory"] = _read_limit(typed.max_memory, "--max-memory", partial(size_in, unit="MiB"))
+    if typed.max_disk:
+        limits["disk"] = _read_limit(typed.max_disk, "--max-disk", partial(size_in, unit="GiB"))
+    if typed.max_time:
+        limits["seconds"] = _read_limit(typed.max_time, "--max-time", _seconds_in)
+    if typed.max_credit:
+        limits["credit"] = typed.max_credit
+    if typed.prepaid is not None:
+        limits["prepaid"] = typed.prepaid
     return limits
 
 
