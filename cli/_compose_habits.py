@@ -22,7 +22,7 @@ COMMAND_WAYS = {
     "commit": "put the change into a Dockerfile, and run up",
     "compose": "leave that word out, as in workloadmanager up",
     "convert": "use config",
-    "create": "up --dry-run shows the plan, and up orders and starts the app",
+    "create": "use up --no-start",
     "export": "use workload export APP/SERVICE / FILE",
     "images": "ps shows the image of each service",
     "inspect": "use ps --json, or reservation get APP",

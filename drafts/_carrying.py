@@ -86,6 +86,20 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
             options["attempt"] = options.get("attempt", 0) + 1
 
 
+def prevent_starts(made: Plan, present: RevisionBase | None) -> None:
+    """Stop each service that the plan would start: a new one, a changed one, and one that is stopped now."""
+    current = present.current.of("containers") if present else {}
+    listed = {entry["workload_id"]: entry for entry in made.data["options"]}
+    for container in made.spec.select("containers"):
+        fields = container.get_fields(made.data)
+        number = fields["workload_id"]
+        options = listed.setdefault(number, {"workload_id": number})
+        is_unchanged = number in current and Entry(fields, options).orders() == current[number].orders()
+        if not (is_unchanged or "backup" in options):
+            options["stopped"] = True
+    made.data["options"] = list(listed.values())
+
+
 def finish_text(customer: Customer, made: Plan, text: str) -> str:
     """Return the text of a new reservation with the fields that its server does not write."""
     for field, value in (made.spec.sharing or Sharing()).as_fields().items():

@@ -211,7 +211,6 @@ def test_an_app_is_ordered_while_its_old_containers_run_and_gets_its_data_once_t
     old.create("db", "/rows")
     grid.sign("up --from-docker")
     assert (len(old.filled), grid.north.list_running(2)) == (2, ["db", "web"])
-    assert "is only for --from-docker" in grid.sign("up --no-start", 1)
 
 
 def test_a_dry_run_flags_a_source_that_is_empty_or_cannot_be_read(grid, old):

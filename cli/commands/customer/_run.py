@@ -10,13 +10,13 @@ from typing import Annotated, Any
 
 from typer import Argument, Exit, Option
 
-from ....errors import InputError, printable
+from ....errors import InputError, NotFound, printable
 from ..._command import NO_JSON, command
 from ..._lazy import apps, client
 from ..._session import Session
 from ...reservations._customer import OwnKey
 from ._services import OneService, select_service
-from ._up_files import Name, Owner
+from ._up_files import Name, Owner, list_services_here
 from ._workload_streams import chunks_of, complain, raw_terminal, writer_of
 from ._workload_tools import open_connection
 
@@ -86,7 +86,7 @@ def run(
         _read_variables(variables),
         _check_workdir(workdir),
     )
-    workload = select_service(Owner(session, key), service, name)
+    workload = _select_ordered_service(Owner(session, key), service, name)
     if rm:
         complain("the command runs in the service's own container, so the files that it writes there stay")
     advice = "use `workloadmanager exec` while the service runs"
@@ -94,6 +94,18 @@ def run(
         advice = "leave out -e and -w, or ask its farmer to upgrade it"
     with apps.advising_of_older_node(advice):
         _run_command(session, workload, key, request, no_tty=no_tty)
+
+
+def _select_ordered_service(owner: Owner, service: str, name: str) -> str:
+    """Return the global id of a service. If only the file has it so far, the refusal says how to order it."""
+    try:
+        return select_service(owner, service, name)
+    except NotFound as error:
+        if not name and "/" not in service and service.lower() in list_services_here(owner, profiles=["*"]):
+            has_profile = service.lower() not in list_services_here(owner)
+            error.next_step = f"up --no-start {service}" if has_profile else "up --no-start"
+            error.add_note(f"Order {service} first, without starting it. Then run this command again, and then start.")
+        raise
 
 
 def _check_user(user: str) -> str:

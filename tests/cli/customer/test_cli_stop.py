@@ -66,6 +66,36 @@ def test_up_starts_the_service_that_it_names_and_what_that_depends_on(shop):
     assert stopped(shop) == set()
 
 
+def test_up_no_start_orders_an_app_that_stays_stopped_until_its_start(shop):
+    said = sign(shop, "up --no-start --name blog").out
+    assert "To run again: workloadmanager start 2" in said
+    assert "old containers" not in said
+    assert sign(shop, "up --name blog --json").document["outcome"] == "stopped"
+    assert sign(shop, "start blog --json").document["outcome"] == "running"
+
+
+def test_up_no_start_stops_what_it_changes_and_leaves_the_rest_as_it_is(shop):
+    sign(shop, "up --no-start")
+    assert (shop.status().revision, stopped(shop)) == (1, set())
+    shop.edit("nginx:1.27", "nginx:1.28")
+    sign(shop, "up --no-start")
+    assert (shop.status().revision, stopped(shop)) == (2, {"web"})
+    sign(shop, "up --no-start web")
+    assert (shop.status().revision, stopped(shop)) == (2, {"web"})
+
+
+def test_run_says_how_to_order_a_service_that_only_the_file_has(shop):
+    shop.edit("services:\n", "services:\n  tool: {image: busybox, profiles: [tools]}\n")
+    assert "Next: workloadmanager up --no-start tool" in shop.run("run --key alice tool true", 1).err
+    assert "--no-start" not in shop.run("run --key alice wbe true", 1).err
+    sign(shop, "up --no-start tool")
+    assert stopped(shop) == {"tool"}
+    shop.write("name: chat\nservices: {synapse: {image: synapse}}")
+    refusal = shop.run("run --key alice --rm synapse generate", 1).err
+    assert "alice has no reservation chat" in refusal
+    assert "Next: workloadmanager up --no-start" in refusal
+
+
 def test_an_app_or_a_container_is_named_in_any_folder(shop, monkeypatch):
     monkeypatch.chdir(shop.folder.parent)
     (gwid,) = (workload.workload_id for workload in shop.status().workloads if workload.name == "web")
