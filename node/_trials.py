@@ -6,6 +6,7 @@ from .backups._app import App
 from .backups._updates import Versions, is_update
 from .containers._watcher import SETTLE_TIME
 from .system._disks import find_pool, is_pooled
+from .system._exits import load_runs
 from .system._pool import MAKE_ROOM
 from .system._tasks import Tasks, Trial
 from .system._workload import LocalWorkload
@@ -17,7 +18,7 @@ def refuse_full_pool(tasks: Tasks, changes: Sequence[Versions]) -> None:
     """Refuse to update a service that runs in a full pool. Neither version may be able to start there."""
     for earlier, workload in changes:
         task = tasks.get(workload.name)
-        runs = task is not None and task.state == "ok" and not task.is_finished
+        runs = load_runs(workload).started and not (task and task.state == "failed")  # a new agent has no task yet
         if not runs or workload.options.stopped or not is_pooled(workload.folder / "disk"):
             continue
         if is_update((earlier, workload)) and not find_pool(workload.folder).has_room_for_start(workload.folder.name):

@@ -60,7 +60,6 @@ class Update:
 
     revision: int
     revisions: Mapping[str, int]  # the one that brings the new version of each service, by global id
-    kept: frozenset[str]  # the services that keep their way back, as an earlier attempt may have spoilt the data
     refusal: str = ""  # why it has got no snapshot, if it must not go on without one
 
 
@@ -92,8 +91,9 @@ class App:
     """Thread-safe. ``notify`` wakes up the agent and all tasks."""
 
     def __init__(
-        self, origin: Origin, revision: Revision, file: Path, tasks: Tasks, notify: Callable[[], None]
+        self, origin: Origin, revision: Revision, workloads: Path, tasks: Tasks, notify: Callable[[], None]
     ) -> None:
+        file = workloads.with_name("backups") / f"{origin.reservation_id}.{origin.tid}.{origin.created}.json"
         self.origin = origin
         self.revision = revision
         self.file = file
@@ -107,6 +107,7 @@ class App:
         self.restorer: Task | None = None  # the task that waits for the other containers to stop
         self.paused: set[Task] | None = None  # the tasks that stop them, once the agent has started those
         self.notify = notify
+        self._workloads = workloads
         self._tasks = tasks
         self._lock = threading.RLock()
         self._listed: tuple[History, tuple[Snapshot, ...]] = History(), ()  # a history, and what its report lists
@@ -198,6 +199,12 @@ class App:
         volumes = (mount["volume_id"] for mount in workload.spec["volumes"])
         prefix = f"{self.origin.reservation_id}-"
         return origin_of(workload) == self.origin or any(gwid.startswith(prefix) for gwid in volumes)
+
+    def locate(self, gwid: str) -> LocalWorkload:
+        """Return a service without its settings, to read the records in its folder. It need not have a task yet."""
+        origin = self.origin
+        folder = self._workloads / f"{gwid}.{origin.tid}.{origin.created}"
+        return LocalWorkload(gwid, "container", str(origin.tid), {}, "", folder)
 
     def list_users(self) -> list[Task]:
         return [task for task in self._tasks if self.is_used_by(task.workload)]

@@ -43,8 +43,7 @@ class Apps:
             return app
         revision = read_revision(text, case)
         if app is None:
-            file = self._workloads.with_name("backups") / f"{origin.reservation_id}.{origin.tid}.{origin.created}.json"
-            app = App(origin, revision, file, self._tasks, self._notify)
+            app = App(origin, revision, self._workloads, self._tasks, self._notify)
             if revision.restore and not self._has_folders(origin):
                 app.record(is_new=True)
         elif revision.restore is None:

@@ -1,6 +1,7 @@
 """Holds an update until its app has a snapshot, and remembers that as the way back for each of its services.
 
-The agent's thread asks for the snapshot, and the backup container takes it.
+The agent's thread asks for the snapshot, and the backup container takes it. Whether an update has failed is read from
+the disk, as a new agent has no tasks at first, and their ages begin anew.
 """
 
 import time
@@ -46,10 +47,7 @@ def await_snapshot(app: App, changes: Sequence[Versions], *, can_save: bool) -> 
     if is_restore or state.saved_for >= revision or not any(map(is_update, changes)):
         return
     if app.update is None or app.update.revision != revision:
-        updated = [task for task in app.list_users() if _has_way_back(app, task.workload.gwid)]
-        is_spoilt = any(task.state != "ok" or _find_failed_update(app, task, forgiven=0) for task in updated)
-        kept = frozenset(task.workload.gwid for task in updated if is_spoilt)
-        app.update = Update(revision, {workload.gwid: workload.revision for _, workload in changes}, kept)
+        app.update = Update(revision, {workload.gwid: workload.revision for _, workload in changes})
         app.notify()
     update = app.update
     if can_save and not update.refusal:
@@ -78,7 +76,8 @@ def skip_snapshot(app: App, update: Update, reason: str) -> None:
 
 
 def _record_update(app: App, update: Update, way_back: Snapshot | None, *, is_saved: bool) -> None:
-    revisions = {gwid: revision for gwid, revision in update.revisions.items() if gwid not in update.kept}
+    kept = _list_updated(app) if _is_spoilt(app) else set()
+    revisions = {gwid: revision for gwid, revision in update.revisions.items() if gwid not in kept}
     ways_back = {gwid: earlier for gwid, earlier in app.state.ways_back.items() if gwid not in revisions}
     if way_back:
         ways_back |= dict.fromkeys(revisions, way_back)
@@ -87,30 +86,41 @@ def _record_update(app: App, update: Update, way_back: Snapshot | None, *, is_sa
     app.record(saved_for=update.revision, unsaved=unsaved, ways_back=ways_back, updates={**app.state.updates, **begun})
 
 
+def _is_spoilt(app: App) -> bool:
+    """Return whether a recent update may have damaged the data, so that its way back has to outlast the next one."""
+    failed = {task.workload.gwid for task in app.list_users() if task.state == "failed"}
+    for gwid in _list_updated(app):
+        if gwid in failed or load_runs(app.locate(gwid)).has_exited or _find_failed_update(app, gwid, forgiven=0):
+            return True
+    return False
+
+
 def find_failed_update(app: App) -> int:
     """Return the revision of an update that has run on the present data of an app without success; 0 if none has."""
-    return max((_find_failed_update(app, task) for task in app.list_users()), default=0)
+    return max((_find_failed_update(app, gwid) for gwid in _list_updated(app)), default=0)
 
 
-def _find_failed_update(app: App, task: Task, *, forgiven: int = 1) -> int:
+def _find_failed_update(app: App, gwid: str, *, forgiven: int = 1) -> int:
     """Return the revision of a service's failed update, or 0. A lasting run makes up for ``forgiven`` crashes."""
-    gwid = task.workload.gwid
     if update := app.state.updates.get(gwid):
         revision = update.revision
-        migrations = load_migrations(task.workload)
+        migrations = load_migrations(app.locate(gwid))
         if migrations.started < revision:
             return 0
+        runs = load_runs(app.locate(gwid))
         # An exit on trial leaves the update unproven, which a later update that succeeds can mend.
-        exits = [ended for ended in load_runs(task.workload).exits if not ended.on_trial]
-        crashes = [ended for ended in exits if ended.code and ended.revision == revision]
-        has_lasted = time.monotonic() - task.started > _LASTING_RUN
+        crashes = [ended for ended in runs.exits if ended.code and ended.revision == revision and not ended.on_trial]
+        has_lasted = not runs.has_exited and all(time.time() - ended.time > _LASTING_RUN for ended in crashes)
         if migrations.unproven >= revision or len(crashes) > (forgiven if has_lasted else 0):
             return revision
     elif snapshot := app.state.ways_back.get(gwid):  # version 0.20 has begun it
         revision = snapshot.before
     else:
         return 0
-    return revision if task.state == "failed" or task.workload.revision < revision else 0
+    tasks = [task for task in app.list_users() if task.workload.gwid == gwid]
+    if not tasks and (version := app.versions.get(gwid)):  # from the journal
+        return revision if version.revision < revision else 0
+    return revision if any(task.state == "failed" or task.workload.revision < revision for task in tasks) else 0
 
 
 def report_way_back(app: App, task: Task) -> Mapping[str, object]:
@@ -119,7 +129,7 @@ def report_way_back(app: App, task: Task) -> Mapping[str, object]:
     report = UpdateReport()
     if app.update and app.update.refusal and gwid in app.update.revisions:
         report.needs_snapshot = app.update.revision
-    if _find_failed_update(app, task):
+    if _find_failed_update(app, gwid):
         update = app.state.updates.get(gwid)
         report.is_unsaved = update is not None and not update.is_saved
         if snapshot := app.state.ways_back.get(gwid):
@@ -144,9 +154,9 @@ def drop_old_ways_back(app: App) -> None:
         )
 
 
-def _has_way_back(app: App, gwid: str) -> bool:
-    """Return whether a service had an update lately. If that got no snapshot, its way back can be none at all."""
-    return gwid in app.state.ways_back or gwid in app.state.updates
+def _list_updated(app: App) -> set[str]:
+    """Return the services that had an update lately. If that got no snapshot, their way back can be none at all."""
+    return {*app.state.ways_back, *app.state.updates}
 
 
 def _runs_well(task: Task) -> bool:

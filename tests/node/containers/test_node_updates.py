@@ -186,6 +186,17 @@ def test_the_advised_rollback_ends_a_late_version_that_has_not_touched_the_data(
 
 
 @pytest.mark.long
+def test_a_new_agent_keeps_the_way_back_of_a_late_update_when_it_takes_the_snapshot_for_a_rollback(here, notes):
+    notes.up_with_backups()
+    advised = re.search("restore .* --at [0-9a-f]+", notes.up(2, status=1))[0]
+    rollback = here.start_as_alice("rollback --yes")
+    assert any(b"taking a snapshot" in line for line in rollback.stdout)
+    here.nodes[0].restart_agent()
+    rollback.communicate()
+    assert advised in until(lambda: re.findall("restore .* --at [0-9a-f]+", notes.type("ps")), "the way back")
+
+
+@pytest.mark.long
 def test_after_two_failed_attempts_a_bare_restore_takes_the_snapshot_from_before_the_first(notes):
     notes.up_with_backups()
     notes.inside("echo kept > /data/note")
