@@ -14,7 +14,7 @@ from lmdb.verify import VerifyError, verify
 
 from ..common.private_files import new_private_file
 from ..errors import Conflict, InputError, Unavailable
-from ._files import DATA_FILE, LOCK_FILE, made_beside
+from ._files import DATA_FILE, LOCK_FILE, METADATA_FILE, made_beside
 from ._lmdb import LmdbTables, LmdbView, translated
 from ._lmdb_open import LAYOUT, opened, read_layout
 from .tables import _keys as keys
@@ -23,8 +23,7 @@ from .tables._reader import TablesReader
 from .tables._records import Progress
 from .tables._view import DOCUMENTS, RESERVATIONS, TABLES
 
-_METADATA_FILE = "backup.json"
-_FILES = (DATA_FILE, LOCK_FILE, _METADATA_FILE)  # in the order in which they are deleted
+_FILES = (DATA_FILE, LOCK_FILE, METADATA_FILE)  # in the order in which they are deleted
 _FORMAT = "workloadmanager.backup"
 _VERSION = 1
 _CHUNK_SIZE = 1024 * 1024
@@ -91,7 +90,7 @@ def backed_up(
             store_id=hashlib.sha256(keys.ID.pack(number) + store_path).hexdigest()[:32] if number else "",
             **asdict(contents),
         )
-        with new_private_file(folder / _METADATA_FILE) as output:
+        with new_private_file(folder / METADATA_FILE) as output:
             output.write(msgspec.json.format(msgspec.json.encode(backup)) + b"\n")
         yield backup
 
@@ -153,15 +152,15 @@ def _more(problems: list[str]) -> str:
 
 def is_backup(folder: Path) -> bool:
     """Return whether a folder with a data file is a backup, rather than a store."""
-    return (folder / _METADATA_FILE).exists()
+    return (folder / METADATA_FILE).exists()
 
 
 def read_backup(source: Path) -> Backup:
     """Return the metadata of a backup. Raise `InputError` if it is missing, or has an unknown format."""
     try:
-        backup = msgspec.json.decode((source / _METADATA_FILE).read_bytes(), type=Backup)
+        backup = msgspec.json.decode((source / METADATA_FILE).read_bytes(), type=Backup)
     except (OSError, msgspec.MsgspecError, UnicodeDecodeError) as error:
-        message = f"{source} is not a backup: it has no {_METADATA_FILE} that can be read"
+        message = f"{source} is not a backup: it has no {METADATA_FILE} that can be read"
         raise InputError(f"{message}; make a backup of a store with `bcdb backup`") from error
     if backup.format != _FORMAT or backup.version != _VERSION:
         raise InputError(f"{source} is a backup of another version; restore it with the version that made it")

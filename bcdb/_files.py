@@ -1,6 +1,8 @@
 """Store paths and database URLs, and the files of a store: locks, permissions, atomic replacement."""
 
 import fcntl
+import hashlib
+import json
 import logging
 import os
 import re
@@ -23,6 +25,7 @@ _INVALID_IN_PATH = re.compile("[\0\ud800-\udc7f\udd00-\udfff]")  # other surroga
 
 DATA_FILE = "data.mdb"  # the file of a store's directory that holds everything
 LOCK_FILE = "lock.mdb"  # the file beside it with LMDB's locks
+METADATA_FILE = "backup.json"  # the file beside it in a backup
 _UNFINISHED = "unfinished"
 
 _log = logging.getLogger(__name__)
@@ -52,6 +55,22 @@ def store_exists(path: str | Path) -> bool:
     except (OSError, ValueError):
         pass  # opening the store reports the error
     return True
+
+
+def is_intact_backup(path: str | Path) -> bool:
+    """Return whether a folder is a backup that can be restored. One that has been changed since is only a store."""
+    with suppress(OSError, ValueError, KeyError, TypeError):
+        backup = json.loads(Path(path, METADATA_FILE).read_bytes())
+        with Path(path, DATA_FILE).open("rb") as data:
+            if os.fstat(data.fileno()).st_size == backup["size"]:
+                return bool(hashlib.file_digest(data, "sha256").hexdigest() == backup["sha256"])
+    return False
+
+
+def refuse_change_of_backup(path: str | Path) -> Unavailable:
+    """Return the error for a change of a backup, which could not be restored afterwards."""
+    advice = "name another folder, or make a store from it with `bcdb restore`"
+    return Unavailable(f"{path} is a backup, and a change would spoil it; {advice}")
 
 
 def is_database(path: str | Path) -> bool:

@@ -15,6 +15,7 @@ from weakref import WeakSet
 import lmdb
 
 from ..errors import Conflict, Overloaded, Problem, Unavailable, WorkloadManagerError
+from ._files import refuse_change_of_backup
 from .tables._recent import note_commit
 from .tables._records import StoreSize
 from .tables._transaction import TablesTransaction
@@ -62,6 +63,7 @@ class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
         self.handles: dict[str, lmdb._Database] = {}
         self.release: Callable[[], object] = lambda: None  # unlocks the directory
         self.file: int | None = None  # the open data file, to detect its removal before writes
+        self.is_backup = False  # then it takes no changes
         self.views: dict[LmdbView, int] = {}  # the open ones, each with the id of its thread
         self._write_lock = Lock()
         self._copy_lock = Lock()
@@ -81,6 +83,8 @@ class LmdbTables(Committer, AbstractContextManager["LmdbTables"]):
     @contextmanager
     def writing(self) -> Iterator[LmdbView]:
         """Open the only writable view for a block. It commits at the end, or rolls back if the block raises."""
+        if self.is_backup:
+            raise refuse_change_of_backup(self.location)
         with self._write_lock:
             with translated(self.location):
                 self.environment.reader_check()  # killed readers would prevent the reuse of freed pages

@@ -45,7 +45,7 @@ def open_directory(directory: Path, map_size: int = MAP_SIZE, *, allow_read_only
     """Open a store on disk. A missing one is created, and one with an earlier layout is upgraded.
 
     Blocks while another process compacts or upgrades the store. With ``allow_read_only``, the store is opened
-    read-only if this user cannot write to it.
+    read-only if this user cannot write to it. A backup can be read, and refuses changes.
     """
     with translated(str(directory)):
         files.reserve_standard_descriptors()
@@ -63,6 +63,7 @@ def open_directory(directory: Path, map_size: int = MAP_SIZE, *, allow_read_only
                     _log.warning("upgrading the store %s to layout %s, which may take minutes", directory, LAYOUT)
                     upgrade_tables(earlier)
                     _log.warning("the store %s is upgraded", directory)
+        tables.is_backup = files.is_intact_backup(directory)
         return tables
 
 
@@ -116,7 +117,9 @@ def opened(directory: Path, map_size: int = 0, *, reading: bool = False, shared:
 def open_exclusively(
     directory: Path, *, map_size: int = MAP_SIZE, timeout: float = 0
 ) -> Iterator[tuple[LmdbTables, int]]:
-    """Lock and open a store, and yield its tables and layout. Other processes that open it meanwhile wait."""
+    """Lock and open a store to change it, and yield its tables and layout. Other processes that open it wait."""
+    if files.is_intact_backup(directory):
+        raise files.refuse_change_of_backup(directory)
     with (
         translated(str(directory)),
         files.locked(directory, exclusive=True, timeout=timeout),

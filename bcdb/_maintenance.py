@@ -12,7 +12,7 @@ from ..common.private_files import new_private_file
 from ..common.words import count
 from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
 from ._backup import Backup, Contents, backed_up, copy_backup, is_backup, read_copy, refuse_problems
-from ._files import DATA_FILE, is_database, locked, made_beside, made_inside, path_exists, require_folder
+from ._files import DATA_FILE, METADATA_FILE, is_database, locked, made_beside, made_inside, path_exists, require_folder
 from ._lmdb import LmdbView, translated
 from ._lmdb_open import LAYOUT, closed_store, find_earlier_layout, lock_shared, open_exclusively, opened, upgrade_tables
 from ._open import import_postgres, open_store
@@ -70,6 +70,7 @@ def keeping_layout(path: str | Path) -> Iterator[Readable]:
     with TemporaryDirectory(prefix="bcdb-") as name:
         copy = Path(name, "store")
         back_up_store(path, copy, verify=False)
+        (copy / METADATA_FILE).unlink()
         with open_exclusively(copy) as (tables, _):
             upgrade_tables(tables)
         yield Readable(copy, layout)

@@ -92,9 +92,29 @@ def test_a_compact_backup_leaves_out_what_is_not_in_use(tmp_path, filled):
     whole = filled.backup(tmp_path / "whole")
     compact = filled.backup(tmp_path / "compact", compact=True)
     assert compact.size < whole.size - 900_000
-    with open_store(tmp_path / "compact") as store:
+    restore_store(tmp_path / "compact", tmp_path / "restored")
+    with open_store(tmp_path / "restored") as store:
         store.write(insert(41))
         assert store.check() == []
+
+
+def test_a_backup_can_be_read_as_a_store_and_takes_no_change(saved):
+    with open_store(saved / "backup") as store:
+        assert store.check() == []
+        with pytest.raises(Unavailable, match="is a backup"):
+            store.write(insert(41))
+        assert store.backup(saved / "second").reservations == 40
+    with pytest.raises(Unavailable, match="is a backup"):
+        compact_store(saved / "backup")
+    assert restore_store(saved / "backup", saved / "restored").reservations == 40
+
+
+def test_a_store_that_was_once_a_backup_and_has_changed_since_stays_in_use(saved, filled):
+    (saved / "store/backup.json").write_bytes((saved / "backup/backup.json").read_bytes())
+    filled.close()
+    with open_store(saved / "store") as store:
+        store.write(insert(41))
+        assert store.backup(saved / "second").reservations == 41
 
 
 def test_a_backup_is_of_one_moment_while_others_write(tmp_path, filled):

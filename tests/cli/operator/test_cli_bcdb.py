@@ -124,6 +124,37 @@ def test_of_several_backups_the_newest_is_restored(cli, deployed):
     assert not (deployed / "third").exists()
 
 
+@pytest.mark.parametrize(
+    "line",
+    [
+        "bcdb copy other saved --replace",
+        "bcdb import all.bcdb --replace --store saved",
+        "bcdb rebuild --store saved",
+        "bcdb compact --store saved",
+        "bcdb upgrade --store saved",
+        "user add newcomer --no-passphrase --store saved",
+        "serve --store saved",
+    ],
+)
+@pytest.mark.usefixtures("deployed")
+def test_no_command_writes_into_a_backup(cli, line):
+    cli("bcdb", "backup", "saved")
+    cli("bcdb", "export", "all.bcdb")
+    cli("bcdb", "restore", "saved", "--store", "other")
+    refused = cli(*line.split())
+    assert (refused.status > 0, "is a backup" in refused.err, "bcdb restore" in refused.err) == (True, True, True)
+    assert cli("bcdb", "restore", "saved", "--store", "new").status == 0
+
+
+@pytest.mark.usefixtures("deployed")
+def test_commands_that_only_look_read_a_backup_and_leave_it_whole(cli):
+    cli("bcdb", "backup", "saved")
+    for line in ("bcdb check", "bcdb stats", "bcdb export all.bcdb", "bcdb backup second", "reservation list"):
+        assert cli(*line.split(), "--store", "saved").status == 0, line
+    assert cli("bcdb", "copy", "saved", "other").status == 0
+    assert cli("bcdb", "restore", "saved", "--store", "new").status == 0
+
+
 def test_what_is_there_is_never_written_over(cli, deployed):
     cli("bcdb", "backup", "saved")
     cli("bcdb", "export", "all.bcdb")
