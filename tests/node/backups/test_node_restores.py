@@ -2,6 +2,7 @@
 
 import pytest
 from support.machines.backed_up import BACKUP, FILES, ROWS, WRITER, Writer, keeping_images, prepare_grid
+from support.machines.ledger import Farms
 from support.waiting import until
 
 from workloadmanager.client import ssh_protocol
@@ -10,6 +11,13 @@ from workloadmanager.errors import Conflict
 pytestmark = pytest.mark.node
 
 MISSING = {"id": "5" * 64}
+SLOW_SITE = """\
+name: choir
+services:
+  web: {image: "busybox:1", command: "sh -c 'sleep 15; exec httpd -f'", init: true, volumes: [pages:/srv]}
+volumes: {pages: }
+x-workloadmanager: {publish: [web:80=choir], volume_size: {pages: 1GiB}}
+"""
 
 
 @pytest.fixture(scope="module")
@@ -224,3 +232,14 @@ def test_an_app_stays_down_after_half_a_restore_without_a_way_back_until_another
     app.run(options=app.restoring(app.first))
     app.wait()
     assert app.starts() == ["1:new", "1:new"]
+
+
+@pytest.mark.long
+def test_a_restore_of_only_the_data_ends_once_a_slow_service_listens_on_its_published_port(grid):
+    farms = Farms(grid(0), "--trial-time", "1")
+    farms.write(SLOW_SITE)
+    farms.sign("backup store vault --node gate --size 1GiB")
+    farms.sign("up --node north --backup vault")
+    farms.type("backup now choir")
+    assert "choir runs at" in farms.sign("restore choir --data-only")
+    assert ":80 " in farms.type("exec choir/web -- netstat -ltn")
