@@ -8,7 +8,8 @@ from typing import NamedTuple
 
 from .. import rules
 from ..common.words import duration
-from ..drafts.backups._ways_back import describe_last_snapshot, lacks_snapshot
+from ..drafts.backups._ways_back import describe_last_snapshot, is_snapshot_required, lacks_snapshot
+from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus, StatusWorkload
 from ..rules.status._labels import AppLabel
 from ..rules.status._updates import advise_on_updates
@@ -42,6 +43,8 @@ class Line(NamedTuple):
 class Tracker:
     """Follows the status of a reservation. With ``only``, it leaves out the services with other global ids.
 
+    With a ``manager``, it looks up whether an update may go on without a snapshot, before it says so.
+
     Attributes:
         summary: that of the status.
         lines: one for each service, and for each other workload that its node is reporting on.
@@ -49,18 +52,20 @@ class Tracker:
         is_watched: whether it is shown at a terminal, where somebody can end the wait.
     """
 
-    def __init__(self, only: Collection[str] = ()) -> None:
+    def __init__(self, only: Collection[str] = (), manager: Manager | None = None) -> None:
         self.summary = ""
         self.lines: list[Line] = []
         self.retries: list[str] = []
         self.is_watched = False
         self._only = only
+        self._manager = manager
         self._now = 0.0
         self._began: dict[tuple[str, str], float] = {}
         self._ended: dict[tuple[str, str], float] = {}
         self._reported: dict[tuple[str, str], tuple[str, float]] = {}  # the last text of each line, and its time
         self._reported_retries: list[str] = []
         self._unsaved = ""  # the warning that an update has no snapshot
+        self._unsaved_revision = 0  # the last one that was seen to lack it
 
     @property
     def has_waited(self) -> bool:
@@ -90,10 +95,8 @@ class Tracker:
                 self.lines.append(Line(label, workload.node_id, status, message, seconds))
         reasons = dict.fromkeys(site.message for site in reply.status.sites if site.status == "error")
         self.retries = [f"The gateway retries: {reason}" for reason in reasons]
-        if not self._unsaved and self.has_waited and lacks_snapshot(reply):
-            self._unsaved = (
-                f"Warning: the update goes on without a snapshot. {describe_last_snapshot(reply, int(time()))}"
-            )
+        if self._unsaved_revision != reply.status.revision and self.has_waited and lacks_snapshot(reply):
+            self._note_missing_snapshot(reply)
         if self._unsaved:
             self.retries.append(self._unsaved)
         late = [workload for workload in reply.status.workloads if refine_status(workload) == "late"]
@@ -123,6 +126,12 @@ class Tracker:
         new = [retry for retry in self.retries if retry not in self._reported_retries]
         self._reported_retries = self.retries
         return new
+
+    def _note_missing_snapshot(self, reply: ReservationWithStatus) -> None:
+        self._unsaved_revision = reply.status.revision
+        if not (self._manager and is_snapshot_required(self._manager, reply)):
+            way_back = describe_last_snapshot(reply, int(time()))
+            self._unsaved = f"Warning: the update goes on without a snapshot. {way_back}"
 
     def _count_seconds(self, workload: StatusWorkload) -> int:
         key = (workload.workload_id, workload.node_id)

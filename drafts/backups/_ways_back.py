@@ -5,9 +5,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ...common.words import moment, time_left
+from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from ...rules import options_of, parse_gwid
-from ...rules.hosting._signed_text import NEEDS_SNAPSHOT, append_field
+from ...rules.hosting._signed_text import NEEDS_SNAPSHOT, append_field, read_needs_snapshot
 from ...rules.reservation._backups import find_last_sound
 from ...rules.reservation._reports import read_backup_report
 from ...rules.status._backups import is_failed_backup
@@ -57,11 +58,18 @@ def require_snapshot(change: Change) -> Change:
 
 
 def lacks_snapshot(app: ReservationWithStatus) -> bool:
-    """Return whether the node of an app has gone on with its current revision without a snapshot."""
+    """Return whether the node of an app has no snapshot from before its current revision, and will take none."""
     if app.status.revision > 1 and _is_down(app):  # it reports nothing, and saves nothing
         return any(0 < workload.running_revision < workload.revision for workload in app.status.workloads)
     results = [result for result in app.reservation.results if result.workload_id == app.status.backup.workload_id]
     return any(report and report.unsaved == app.status.revision for report in map(read_backup_report, results))
+
+
+def is_snapshot_required(manager: Manager, app: ReservationWithStatus) -> bool:
+    """Return whether the current revision of an app is one of `require_snapshot`."""
+    number = app.status.revision
+    history = manager.reservation_revisions(reservation_id=app.reservation.id, number=number)
+    return any(read_needs_snapshot(revision.json) == number for revision in history.revisions)
 
 
 def describe_last_snapshot(app: ReservationWithStatus, now: int) -> str:

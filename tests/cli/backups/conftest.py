@@ -57,6 +57,8 @@ class Node:
         self.is_on = True
         self.crashing = set()  # the services that fail at their start
         self.down = set()  # the reservations whose containers end again after each start
+        self.ended = set()  # the same for single services
+        self.pulling = set()  # the services whose new versions wait for their images
         self.loose = {}  # the VOLUME folders without a volume, by service
         self.outgrown = {}  # the GiB that the folders of its snapshots need
         self.failure = ""  # of each further snapshot and restore
@@ -75,6 +77,7 @@ class Node:
     def make_agent(self, journal=None):
         hooks = {"deploy": self._deploy, "delete": self._delete, "describe": self._describe, "check": self._check}
         hooks["change"] = lambda _, new: self._deploy(new)
+        hooks["prepare"] = self._prepare
         return NodeAgent(self.grid.manager, key=self.key, journal=journal, **hooks)
 
     def offer(self, features, **more):
@@ -101,6 +104,10 @@ class Node:
         for number in self.apps:
             if "db" in self.list_running(number) and not self.failure:
                 self.grid.write_row(number)
+
+    def _prepare(self, _earlier, workload):
+        if options_in(workload.content).name in self.pulling:
+            raise InProgress("pulling its image")
 
     def _deploy(self, workload):
         content = workload.content
@@ -147,7 +154,9 @@ class Node:
     def _check(self, workload):
         """Return why a container does not run; empty if it does."""
         content = workload.content
-        if str(workload.type) == "container" and content["reservation_id"] in self.down and not is_stopped(content):
+        if str(workload.type) != "container" or is_stopped(content):
+            return ""
+        if content["reservation_id"] in self.down or options_in(content).name in self.ended:
             return "it ended with code 1"
         return ""
 

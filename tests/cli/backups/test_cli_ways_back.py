@@ -2,10 +2,12 @@
 
 import json
 
+import pytest
 from support.waiting import until
 
 from workloadmanager import apps
 from workloadmanager.client import InProgress
+from workloadmanager.errors import Conflict
 
 from ..conftest import ALICE
 from .conftest import FEATURES
@@ -79,3 +81,24 @@ def test_only_a_revision_that_somebody_watches_has_to_wait_for_its_snapshot(choi
     assert [json.loads(plan.text).get("needs_snapshot") for plan in (watched, scripted)] == [2, None]
     assert watched.apply().status.revision == 2
     assert "Nothing differs" in choir.sign("up")
+
+
+@pytest.mark.parametrize("is_watched", [True, False])
+def test_beside_a_failed_backup_container_only_an_update_that_may_go_on_is_said_to(choir, is_watched):
+    node = choir.north
+    texts = []
+
+    def note(event):
+        texts.append(event.text)
+        if event.text.startswith("2/backup: failed"):
+            node.pulling.clear()
+
+    node.pulling.add("web")
+    node.crashing.add("backup")
+    node.ended.add("backup")
+    until(lambda: "error" in (workload.status for workload in choir.status(2).workloads), "the failure")
+    choir.edit("nginx:1.27", "nginx:1.28")
+    client = apps.Client(choir.manager, ALICE, on_event=note, timeout=20, interactive=is_watched)
+    with pytest.raises(Conflict, match="a backup or restore"):
+        client.plan_up("compose.yaml").apply()
+    assert any("goes on without a snapshot" in text for text in texts) != is_watched
