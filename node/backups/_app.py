@@ -109,7 +109,7 @@ class App:
         self.notify = notify
         self._workloads = workloads
         self._tasks = tasks
-        self._lock = threading.RLock()
+        self.lock = threading.RLock()  # for a change of its state that depends on that state
         self._listed: tuple[History, tuple[Snapshot, ...]] = History(), ()  # a history, and what its report lists
         try:
             with suppress(FileNotFoundError):
@@ -119,7 +119,7 @@ class App:
 
     def record(self, **changes: object) -> None:
         """Change fields of its `State`, durably."""
-        with self._lock:
+        with self.lock:
             state = replace(self.state, **changes)
             if state == self.state:
                 return

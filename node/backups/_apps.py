@@ -15,7 +15,7 @@ from ..system._tasks import State, Task, Tasks
 from ..system._workload import LocalWorkload
 from ..trust._store import Origin, Text
 from ._app import App, origin_of, read_revision
-from ._updates import drop_old_ways_back, report_way_back
+from ._updates import drop_old_ways_back, record_failed_updates, report_way_back
 
 
 class Apps:
@@ -66,6 +66,7 @@ class Apps:
                 app.settled = revision.text.number
             if before != (app.settled, app.changing):
                 self._tasks.notify()
+            record_failed_updates(app)
             drop_old_ways_back(app)
 
     def forget(self, workload: LocalWorkload) -> None:

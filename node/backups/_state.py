@@ -55,6 +55,7 @@ class BegunUpdate(msgspec.Struct, frozen=True):
     revision: int
     time: int  # Unix time
     is_saved: bool  # whether it has got a snapshot of its own
+    has_failed: bool = False  # as last seen; a snapshot can outlast the deletion of the service, and of its records
 
 
 class State(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 import msgspec
+from msgspec.structs import replace
 
 from ...client import InProgress
 from ...common.words import HOUR
@@ -102,12 +103,13 @@ def find_failed_update(app: App) -> int:
 
 def _find_failed_update(app: App, gwid: str, *, forgiven: int = 1) -> int:
     """Return the revision of a service's failed update, or 0. A lasting run makes up for ``forgiven`` crashes."""
+    tasks = [task for task in app.list_users() if task.workload.gwid == gwid]
     if update := app.state.updates.get(gwid):
         revision = update.revision
         migrations = load_migrations(app.locate(gwid))
-        if migrations.started < revision:
-            return 0
         runs = load_runs(app.locate(gwid))
+        if migrations.started < revision or any(task.deletes for task in tasks):
+            return revision if update.has_failed else 0
         # An exit on trial leaves the update unproven, which a later update that succeeds can mend.
         crashes = [ended for ended in runs.exits if ended.code and ended.revision == revision and not ended.on_trial]
         has_lasted = not runs.has_exited and all(time.time() - ended.time > _LASTING_RUN for ended in crashes)
@@ -117,7 +119,6 @@ def _find_failed_update(app: App, gwid: str, *, forgiven: int = 1) -> int:
         revision = snapshot.before
     else:
         return 0
-    tasks = [task for task in app.list_users() if task.workload.gwid == gwid]
     if not tasks and (version := app.versions.get(gwid)):  # from the journal
         return revision if version.revision < revision else 0
     return revision if any(task.state == "failed" or task.workload.revision < revision for task in tasks) else 0
@@ -138,6 +139,14 @@ def report_way_back(app: App, task: Task) -> Mapping[str, object]:
             report.backup = WayBack(snapshot.id, snapshot.time, lag, list_writable_shares(versions))
     data: Mapping[str, object] = msgspec.to_builtins(report)
     return data
+
+
+def record_failed_updates(app: App) -> None:
+    """Record which updates have failed, for the time when their services are deleted."""
+    with app.lock, suppress(OSError):  # a full disk must not end the agent's round
+        updates = app.state.updates
+        failed = {gwid for gwid in updates if _find_failed_update(app, gwid)}
+        app.record(updates={gwid: replace(update, has_failed=gwid in failed) for gwid, update in updates.items()})
 
 
 def drop_old_ways_back(app: App) -> None:
