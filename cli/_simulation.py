@@ -41,6 +41,7 @@ def offer_everything(manager: Manager, node_id: str, gateway: str = "", **offer:
         "shared_networks",
         "hostname",
         "single_files",
+        "filled",
         rules.GRACE_FEATURE,
         rules.BACKUP_FEATURE,
         rules.RECOVERY_FEATURE,

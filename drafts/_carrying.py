@@ -140,7 +140,12 @@ def _choose_record(service: Service, new: Entry, versions: list[Entry]) -> Build
     image = new.fields["flist"]
     if service.build and read_fingerprint(image) and image != latest.fields.get("flist"):
         record = BuildRecord(variables=tuple(service.build.variables), omits_secrets=True)
-    return record._replace(code_folders=tuple(service.code_folders), fixed_code=tuple(service.fixed_code))
+    has_writable_copies = any(target not in service.settings.get("read_only", ()) for target in service.copies)
+    return record._replace(
+        code_folders=tuple(service.code_folders),
+        fixed_code=tuple(service.fixed_code),
+        copied_folders=tuple(service.copied_folders) if has_writable_copies else None,
+    )
 
 
 def _ran_without_its_hostname(old: Entry, options: Fields) -> bool:

@@ -1,4 +1,4 @@
-"""Names the edits in local folders that have become volumes. `up` does not copy those (``docs/moving-in.md``)."""
+"""Names the edits in local folders whose volumes do not get her files (``docs/moving-in.md``)."""
 
 import io
 import os
@@ -53,6 +53,8 @@ def _find_edits(base: drafts.RevisionBase, project: drafts.Project, folder: Path
     files = drafts.folder_at(folder)
     for service in project.services.values():
         for mountpoint, volume in service.volumes.items():
+            if mountpoint in service.filled and mountpoint not in service.single_files:
+                continue
             written = project.volumes[volume].written
             name = files.inside(written) if written.startswith(".") else None
             for file in files.sample_files(name) if name else ():

@@ -11,6 +11,7 @@ from typing import Literal
 
 from ...errors import InputError
 from ...rules import File
+from ...rules.hosting._data_layout import RECORD_FOLDER
 from ...schema import brief
 
 COMPOSE_FILES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
@@ -24,8 +25,8 @@ OVERRIDE_FILES = (
 
 _MAX_ENTRIES = 1024  # of a mounted folder, with those of the folders in it
 _MAX_DEPTH = 16
-_PLACEHOLDERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "Thumbs.db", "desktop.ini")
-"""Files that git or a file manager puts into a folder, which counts as empty with them."""
+_PLACEHOLDERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "Thumbs.db", "desktop.ini", RECORD_FOLDER)
+"""What git, a file manager or an export puts into a folder, which counts as empty with them."""
 
 Kind = Literal["file", "folder", "missing"]
 

@@ -143,7 +143,8 @@ def is_built_in(reader: Reader, service: Service, source: str, target: str) -> b
     if build is None:
         return False
     deployed = reader.deployed
-    was_left_out = any(target in paths.get(service.name, ()) for paths in (deployed.code_folders, deployed.fixed_code))
+    was_code = any(target in paths.get(service.name, ()) for paths in (deployed.code_folders, deployed.fixed_code))
+    was_left_out = was_code and not _runs_with_copies(reader, service, target)
     if _name_in_context(build, source) != ".":
         return was_left_out and not _find_dockerfile(reader, build)
     dockerfile = _find_dockerfile(reader, build)
@@ -154,6 +155,10 @@ def is_built_in(reader: Reader, service: Service, source: str, target: str) -> b
         return True
     if not dockerfile:
         return was_left_out
+    return _has_context_at(reader, build, dockerfile, target)
+
+
+def _has_context_at(reader: Reader, build: Build, dockerfile: str, target: str) -> bool:
     return Dockerfile(_read_build_file(reader, build, dockerfile)).read_stage(build.target).has_code_at(target)
 
 
@@ -167,8 +172,39 @@ def is_built_code(reader: Reader, service: Service, source: str, target: str) ->
     return True
 
 
+def copies_built_code(reader: Reader, service: Service, source: str, target: str) -> bool:
+    """Return whether a folder is code that the built image has. A volume there would hide what the build adds.
+
+    Without a Dockerfile, as in a pasted file, each folder in the context that runs as a copy may be such code.
+    """
+    build = service.build
+    if build is None:
+        return False
+    dockerfile = _find_dockerfile(reader, build)
+    if not dockerfile:
+        return _name_in_context(build, source) is not None and _runs_with_copies(reader, service, target)
+    if _name_in_context(build, source) == "." and _has_context_at(reader, build, dockerfile, target):
+        return True
+    try:
+        _require_code(reader, service, source, target, "")
+    except InputError:
+        return False
+    return True
+
+
 def require_code_in_image(reader: Reader, service: Service, source: str, target: str, reason: str) -> None:
     """Raise `InputError` unless the built image can replace a mount that cannot be copied for some ``reason``."""
+    _require_code(reader, service, source, target, reason)
+    if _runs_with_copies(reader, service, target):  # its program may have written to these
+        raise InputError(reason + advise_on_code(service, source))
+
+
+def _runs_with_copies(reader: Reader, service: Service, target: str) -> bool:
+    return any(path.startswith(f"{target}/") for path in reader.deployed.files.get(service.name, ()))
+
+
+def _require_code(reader: Reader, service: Service, source: str, target: str, reason: str) -> None:
+    """Raise `InputError` unless the built image has the files of a mount, and they do not look like data."""
     build = service.build
     if build is None:
         raise InputError(reason)
@@ -184,8 +220,7 @@ def require_code_in_image(reader: Reader, service: Service, source: str, target:
         raise InputError(reason if may_be_data else f"{reason}. The built image lacks this code: {way}")
     if find_mountpoint(service.volumes, target):  # the container would see that volume, and not the image
         raise InputError(reason)
-    runs_with_copies = any(path.startswith(f"{target}/") for path in reader.deployed.files.get(service.name, ()))
-    if may_be_data or runs_with_copies:  # its program may have written to these
+    if may_be_data:
         raise InputError(reason + advise_on_code(service, source))
 
 

@@ -121,7 +121,7 @@ def _demand_passwords(reading: Reading, variables: list[Variable]) -> Reading:
 def _folders(project: Project) -> Iterator[Problem]:
     """Yield a note for each mounted folder, since it may hold files that the service needs."""
     for each in project.volumes.values():
-        if each.written.startswith("."):
+        if each.written.startswith(".") and not each.gets_files:
             yield each.part.problem(f"{_NO_FILES}; if it needs those in {brief(each.written)}, {_UP}")
 
 

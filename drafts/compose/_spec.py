@@ -44,7 +44,7 @@ def _read_volume(index: int, volume: Volume) -> WorkloadSpec:
         {"size": volume.size},
         names=[name for name in (volume.name, volume.other_name) if name],
         stated=["size"] if volume.is_stated else [],
-        options=WrittenOptions({"name": volume.name}),
+        options=WrittenOptions({"name": volume.name} | ({"gets_files": True} if volume.gets_files else {})),
     )
 
 

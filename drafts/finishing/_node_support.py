@@ -48,10 +48,14 @@ def list_traffic_terms(manager: Manager, containers: list[Fields]) -> list[str]:
     return []
 
 
+def list_unknown_options(error: InputError) -> set[str]:
+    """Return the options that a server has refused as it does not know them."""
+    return {problem.path.rpartition(".")[2] for problem in error.problems if "is not an option" in problem.message}
+
+
 def advise_of_old_server(error: InputError) -> None:
     """Add the cause to a server's refusal of an option that this version has."""
-    unknown = {problem.path.rpartition(".")[2] for problem in error.problems if "is not an option" in problem.message}
-    if not unknown.isdisjoint(OPTION_FEATURES):
+    if not list_unknown_options(error).isdisjoint(OPTION_FEATURES):
         error.add_note("This server is an earlier version, which cannot do this. Ask its operator to upgrade it.")
 
 

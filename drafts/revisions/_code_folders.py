@@ -10,6 +10,7 @@ from shlex import quote
 
 from ...errors import Conflict, WorkloadManagerError, printable
 from ...rules import DataChange, format_gwid, report_of
+from ...rules.hosting._data_copies import HOW_TO_KEEP
 from ...schema import brief
 from ._propose import DELETE_DATA, Change
 
@@ -58,7 +59,7 @@ def check_code_folders(change: Change, delete_data: Iterable[str]) -> None:
     reports = map(report_of, change.present.reply.reservation.results)
     copied = tuple(f":{folder}" for report in reports for folder in report.written_folders)
     if all(label.endswith(copied) for label in missing):
-        error.add_note("To keep a copied folder, mount a named volume in its place. Its files then move there.")
+        error.add_note(f"{HOW_TO_KEEP}. Until then, workload export saves the folder, and workload import restores it.")
         raise error
     error.add_note(
         "To keep a folder: save it with workload export, mount a volume there, run up with that flag, "

@@ -2,9 +2,13 @@
 
 from collections.abc import Mapping
 
+import msgspec
+
+from ...errors import InputError, printable
 from ...models.fields import ContainerFields
 from ...models.manager import Manager
-from ...rules import Resources, format_gwid, list_folders_without_volume, report_of
+from ...rules import Resources, WorkloadOptions, find_mountpoint, format_gwid, list_folders_without_volume, report_of
+from ...rules.hosting._data_copies import list_copies
 from ..inputs._requirements import Part
 from ..inputs._types import RevisionFields
 from ..placement._nodes import place_on
@@ -24,12 +28,34 @@ def list_bare_folders(present: RevisionBase, number: int) -> list[str]:
 
 def move_mounts(container: ContainerEntry, moves: Mapping[str, str]) -> None:
     """Replace some mount points by others. A read-only one stays so, as does a single file."""
+    for path in container.options.get("filled", ()):
+        if moves.get(path, path) != path:
+            message = f"the volume at {printable(path)} gets your files, which are sealed with their paths"
+            raise InputError(f"{message}; change that mount in the Compose file, and run up")
     for mount in container.fields["volumes"]:
         mount["mountpoint"] = moves.get(mount["mountpoint"], mount["mountpoint"])
     if read_only := container.options.get("read_only"):
         container.options["read_only"] = [moves.get(path, path) for path in read_only]
     if single_files := container.options.get("single_files"):
         container.options["single_files"] = [moves.get(path, path) for path in single_files]
+
+
+def keep_filled_volumes(earlier: ContainerEntry, running: ContainerEntry) -> None:
+    """Give an earlier service the volumes that its copied folders have become since, so that it keeps their data."""
+    own = {mount["mountpoint"] for mount in earlier.fields["volumes"]}
+    filled = running.options.get("filled", {})
+    mountpoints = [*own, *(mount["mountpoint"] for mount in running.fields["volumes"]), *_list_copies(running)]
+    copies = _list_copies(earlier)
+    for mount in running.fields["volumes"]:
+        target = mount["mountpoint"]
+        paths = sorted(path for path in copies if path != target and find_mountpoint(mountpoints, path) == target)
+        if paths and target in filled and target not in own:
+            earlier.fields["volumes"].append(mount.copy())
+            earlier.options["filled"] = {**earlier.options.get("filled", {}), target: paths}
+
+
+def _list_copies(container: ContainerEntry) -> list[str]:
+    return list(list_copies(msgspec.convert(container.options, WorkloadOptions)))
 
 
 def add_volume(

@@ -22,6 +22,7 @@ from ._base import Customer, RevisionBase, Version, complete_data, is_signed_by,
 from ._code_folders import select_workloads
 from ._data import FindFolders, add_data_plan
 from ._entries import ContainerEntry, list_revisable_ids
+from ._mounts import keep_filled_volumes
 from ._propose import NOT_OWN, Change, ids_to_delete, propose
 from ._running import add_running, pin_image
 from ._sites import sites_after
@@ -181,6 +182,8 @@ def _bring_back_services(
         has_same_tag = current_service is not None and current_service.fields["flist"] == fields["flist"]
         if not has_same_tag or running_digests.get(service.id) != digest:
             fields["flist"] = pin_image(fields["flist"], digest)
+        if running := present.running.get(service.id, current_services.get(service.id)):
+            keep_filled_volumes(service, running)
         _keep_current_state(present, service)
         _keep_current_reach(present, service)
         yield service

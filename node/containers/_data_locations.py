@@ -4,7 +4,7 @@
 only after all copies are complete, and their sources go only after that. So a failure or a crash loses nothing.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
@@ -18,7 +18,7 @@ from ..system._workload import LocalWorkload, Record
 from . import _volume_anonymous as anonymous
 from ._arguments import list_single_files, normal_path
 from ._volume_copy import NO_DATA, empty_folder, fingerprint, list_entries, publish, stage_copy
-from ._volume_populate import COPY_TIMEOUT, lock_volume, make_folder, open_folder
+from ._volume_populate import COPY_TIMEOUT, make_folder, open_folder
 
 _FILE = "homes.json"
 _MAX_COPIES = 64
@@ -62,7 +62,10 @@ def is_half_moved(workload: LocalWorkload) -> bool:
 
 
 class Homes:
-    """The homes of a container whose program has ended. ``volumes`` has the mounted ones of both layouts, by id."""
+    """The homes of a container whose program has ended. ``volumes`` has the mounted ones of both layouts, by id.
+
+    Hold their locks while it is used, so that two containers do not both find a volume empty.
+    """
 
     def __init__(self, workload: LocalWorkload, kept: list[str], volumes: Mapping[str, Path]) -> None:
         self._workload = workload
@@ -102,10 +105,14 @@ class Homes:
         """Return whether the target of a move is as the last copy between its places has left it."""
         return self._fingerprint(move.target) == self._fingerprint_after_copy(move, move.target)
 
-    def recover(self) -> None:
-        """Undo a copy that a crash interrupted, and take stale kept folders out of the way."""
-        if self._state.unfinished:
-            self._empty(self._state.unfinished)
+    def recover(self, shared: Collection[Path]) -> None:
+        """Undo a copy that a crash interrupted, and take stale kept folders out of the way.
+
+        Other services have joined the ``shared`` volumes, so these are not emptied.
+        """
+        if unfinished := self._state.unfinished:
+            if self._volumes.get(unfinished.home) not in shared:
+                self._empty(unfinished)
             self._mark_unfinished(None)
         self._remove_leftovers()
         copied = {place.home for copy in self._state.copies for place in copy.places}
@@ -119,9 +126,9 @@ class Homes:
         self._state.of_image[mountpoint] = self._fingerprint(Place(mountpoint, "/"))
         _save(self._workload, self._state)
 
-    def move_data(self, root: Path) -> None:
-        """Copy the data of all `moves`. ``root`` is the version's root file system. A conflict changes nothing."""
-        self._copy_all([move for move in self.moves if self._needs_copy(move, root)])
+    def move_data(self, moves: Iterable[Move], root: Path) -> None:
+        """Copy the data of some `moves`. ``root`` is the version's root file system. A conflict changes nothing."""
+        self._copy_all([move for move in moves if self._needs_copy(move, root)])
 
     def move_from_root(self, move: Move, earlier_root: Path, root: Path) -> None:
         """Copy the data of one of `moves_from_root`, as `move_data` does."""
@@ -136,13 +143,8 @@ class Homes:
 
     def _copy_all(self, needed: list[Move]) -> None:
         for done, move in enumerate(needed, 1):
-            try:
+            with explaining_failure(move):
                 self._copy(move, needed[:done])
-            except (RuntimeError, OSError) as error:
-                reason = error.strerror if isinstance(error, OSError) else error
-                raise RuntimeError(
-                    f"the files in {move.path} cannot move to {move.target.describe()}: {reason}"
-                ) from error
 
     def switch(self) -> None:
         """Make this version's homes the present ones, after `move_data`."""
@@ -173,13 +175,11 @@ class Homes:
         """Replace the target by a copy of the source. ``done`` has the moves up to this one."""
         root = self.root_of(move.target)
         with ExitStack() as stack:
-            if not move.target.is_kept:
-                stack.enter_context(lock_volume(root))
             make_folder(root, move.target.folder, self._workload.uid_base)
             source = stack.enter_context(self._open(move.source))
             target = stack.enter_context(self._open(move.target))
             self._mark_unfinished(move.target)
-            empty_folder(target)
+            empty_folder(target, keeps_record=True)
             self._mark_unfinished(None)
             staging = stack.enter_context(stage_copy(source, target, move.others))
             if list_entries(target):
@@ -224,7 +224,7 @@ class Homes:
     def _empty(self, place: Place) -> None:
         if place.is_kept or place.home in self._volumes:
             with suppress(FileNotFoundError, NotADirectoryError), self._open(place) as folder:
-                empty_folder(folder)
+                empty_folder(folder, keeps_record=True)
 
     def _exists(self, place: Place) -> bool:
         with suppress(FileNotFoundError, NotADirectoryError), self._open(place):
@@ -251,6 +251,16 @@ class Homes:
         if place.is_kept:
             return anonymous.path_of(self._workload.folder / "disk", place.home)
         return self._volumes[place.home]
+
+
+@contextmanager
+def explaining_failure(move: Move) -> Iterator[None]:
+    """Name a move in the error that ends it."""
+    try:
+        yield
+    except (RuntimeError, OSError) as error:
+        reason = error.strerror if isinstance(error, OSError) else error
+        raise RuntimeError(f"the files in {move.path} cannot move to {move.target.describe()}: {reason}") from error
 
 
 def _fingerprint_at(root: Path, path: str) -> str:

@@ -12,12 +12,15 @@ from contextlib import contextmanager, suppress
 from hashlib import sha256
 from tempfile import TemporaryFile
 
+from ...rules.hosting._data_layout import RECORD_FOLDER
 from ..system._process import run, spawn
 from ._volume_populate import COPY_TIMEOUT, STAGING, open_staging, path_to
 
 NO_DATA = "0"
 """The fingerprint of a folder that has only folders and empty files, such as the mount points that podman makes."""
 
+_OWN = (STAGING, RECORD_FOLDER)  # what the node keeps in a volume; it is no data, and never moves
+_PRUNE_OWN = ("(", "-name", STAGING, "-o", "-name", RECORD_FOLDER, ")", "-prune", "-o")
 _DESCRIBE_DATA = ("(", "-type", "l", "-o", "-type", "f", "!", "-empty", ")", "-printf", r"%s %T@ %m %U %G %P %l\n")
 _TAR = ("tar", "--file=-", "--numeric-owner", "--xattrs", "--xattrs-include=*", "--xattrs-exclude=security.selinux")
 _TAR_CREATE = (*_TAR, "--create", "--format=posix", "--sparse", "--anchored", "--no-wildcards")
@@ -27,7 +30,7 @@ _FILES_CHANGED = 1  # the exit status of tar if files changed while it read them
 
 def fingerprint(folder: int) -> str:
     """Return a digest of the names, sizes, times and owners of the files in a folder. A copy has the same one."""
-    argv = ("find", f"{path_to(folder)}/", "-name", STAGING, "-prune", "-o", *_DESCRIBE_DATA)
+    argv = ("find", f"{path_to(folder)}/", *_PRUNE_OWN, *_DESCRIBE_DATA)
     total = 0
     with spawn(argv, stderr=subprocess.DEVNULL) as find:
         for line in find.stdout or ():  # in any order
@@ -38,13 +41,15 @@ def fingerprint(folder: int) -> str:
 
 
 def list_entries(folder: int) -> list[str]:
-    """Return the names in a folder, without that of an unfinished copy."""
-    return [name for name in os.listdir(folder) if name != STAGING]
+    """Return the names in a folder, without those that belong to the node."""
+    return [name for name in os.listdir(folder) if name not in _OWN]
 
 
-def empty_folder(folder: int) -> None:
-    """Delete all that is in a folder, for good."""
-    run("find", f"{path_to(folder)}/", "-xdev", "-mindepth", 1, "-delete", timeout=COPY_TIMEOUT)
+def empty_folder(folder: int, *, keeps_record: bool = False) -> None:
+    """Delete all that is in a folder, for good. The record of a volume has the files that were set aside."""
+    record = path_to(folder) / RECORD_FOLDER
+    spared = ("!", "-path", record, "!", "-path", record / "*") if keeps_record else ()
+    run("find", f"{path_to(folder)}/", "-xdev", "-mindepth", 1, *spared, "-delete", timeout=COPY_TIMEOUT)
     sync_file_system(folder)
 
 
@@ -55,7 +60,7 @@ def stage_copy(source: int, target: int, excluded: Iterable[str]) -> Iterator[in
         try:
             empty_folder(staging)
             os.mkdir("files", dir_fd=staging)
-            _run_tar(source, f"{path_to(staging)}/files", (STAGING, *excluded))
+            _run_tar(source, f"{path_to(staging)}/files", (*_OWN, *excluded))
             yield staging
         finally:
             empty_folder(staging)

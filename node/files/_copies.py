@@ -4,8 +4,10 @@ A copy is named after its path and the content that was ordered. One that was wr
 so a version that orders the same file again, as after a failed deploy, finds it as it was left.
 """
 
+import hashlib
 import os
 import posixpath
+import stat
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -14,9 +16,10 @@ import msgspec
 
 from ...common.private_files import replace_private_file
 from ...errors import Conflict
-from ...rules import WorkloadOptions, find_mountpoint
+from ...rules import File, WorkloadOptions, find_mountpoint
 from ..containers._arguments import name_copy, normal_path, read_only_mounts
 from ..containers._volume_populate import open_folder
+from ..system._process import short_hash
 from ..system._workload import LocalWorkload
 from ._written import list_written
 
@@ -53,6 +56,8 @@ class Copies(msgspec.Struct, omit_defaults=True):
     retained: set[str] = set()  # the names of earlier copies that were written to
     moved: set[str] = set()  # the names of those that live on in a volume
     covering: set[str] = set()  # the paths at which a copy has taken the place of a volume
+    digests: dict[str, str] = {}  # of all ``files`` of that version as they were ordered, by path
+    version: str = ""  # as `identify_version` names it
 
 
 def load_copies(workload: LocalWorkload) -> Copies:
@@ -72,7 +77,7 @@ def has_record_of_copies(workload: LocalWorkload) -> bool:
 
 def describe_copies(workload: LocalWorkload, options: WorkloadOptions, layer: Mapping[str, str]) -> Copies:
     """Return the copies that a version orders. ``options`` are unsealed, and ``layer`` is podman's overlay."""
-    contents = {normal_path(path): file.content for path, file in options.files.items()}
+    contents = {normal_path(path): file.content for path, file in options.copies.items()}
     mounted = [Copy(path, name_copy(path, content), len(content)) for path, content in contents.items()]
     volumes = [normal_path(mount["mountpoint"]) for mount in workload.spec["volumes"]]
     parents = {posixpath.dirname(path) for path in contents.keys() - read_only_mounts(options, volumes)}
@@ -82,7 +87,25 @@ def describe_copies(workload: LocalWorkload, options: WorkloadOptions, layer: Ma
         is_covered = find_mountpoint([*_TEMPORARY, *volumes, *folders], parent)
         if image_layers and not is_covered and not _has_entries(image_layers, parent):
             folders.append(parent)
-    return Copies(workload.since, mounted, folders)
+    copies = Copies(workload.since, mounted, folders)
+    note_digests(copies, workload, options)
+    return copies
+
+
+def note_digests(copies: Copies, workload: LocalWorkload, options: WorkloadOptions) -> None:
+    """Add what tells her files from a program's changes, once they are in a volume. ``options`` are unsealed."""
+    copies.digests = {normal_path(path): digest_file(file) for path, file in options.files.items()}
+    copies.version = identify_version(workload) if options.files else ""
+
+
+def digest_file(file: File) -> str:
+    """Return a digest of the content of a file, and of whether it is executable."""
+    return hashlib.sha256(b"%o:%b" % (file.mode & stat.S_IXUSR, file.content)).hexdigest()[:32]
+
+
+def identify_version(workload: LocalWorkload) -> str:
+    """Return a name for the files of a version. Only a rollback repeats one, as each edit is sealed anew."""
+    return short_hash(workload.options.sealed)
 
 
 def list_written_copies(workload: LocalWorkload) -> list[str]:

@@ -16,6 +16,7 @@ from ...rules import Move, find_mountpoint
 from ...rules.hosting._data_layout import is_within
 from ..containers._data_locations import Homes
 from ..containers._volume_populate import make_folder, open_folder, path_to
+from ..filling._mounts import FilledMounts
 from ..system._workload import LocalWorkload
 from ._copies import Copies, Copy, list_written_folders, load_copies, save_copies
 
@@ -26,9 +27,12 @@ MountRoot = Callable[[LocalWorkload], AbstractContextManager[Path]]
 class Handover:
     """From the copies of the last version to the ``wanted`` ones. Call `move_data`, if needed, and then `finish`."""
 
-    def __init__(self, workload: LocalWorkload, homes: Homes, wanted: Copies, *, has_run: bool) -> None:
+    def __init__(
+        self, workload: LocalWorkload, homes: Homes, wanted: Copies, filled: FilledMounts, *, has_run: bool
+    ) -> None:
         self._workload = workload
         self._homes = homes
+        self._filled = filled
         self._wanted = wanted
         self._before = load_copies(workload)
         self._moved = set(self._before.moved)
@@ -48,19 +52,37 @@ class Handover:
         """Move all data that gets another home. ``root`` is the root file system of this version."""
         homes = self._homes
         earlier = self._workload.at(self._before.since)
+        filled = self._filled
+        filled.undo_edits([*homes.moves, *self._to_root])
+        joining = [move for move in (*self._from_root, *homes.moves) if self._is_joining(move, root)]
         for move in self._from_root:
-            if self._has_own_data(move) or homes.is_vacant(move, root):
+            if filled.is_target(move) or self._has_own_data(move) or homes.is_vacant(move, root):
                 self._link_copies(move, earlier.root_folders["UpperDir"], runs_as_root=runs_as_root)
                 with mount_root(earlier) as earlier_root:
-                    homes.move_from_root(move, earlier_root, root)
+                    if move in joining:
+                        filled.join(move, earlier_root, self._before)
+                    else:
+                        homes.move_from_root(move, earlier_root, root)
         for move in homes.moves:
             if not move.source.is_kept or move.target.is_kept or not _select(self._leaving, move):
                 continue
-            if self._is_written(move) or homes.is_vacant(move, root) or homes.was_copied(move):
+            if move in joining or self._is_written(move) or homes.is_vacant(move, root) or homes.was_copied(move):
                 self._link_copies(move, homes.root_of(move.source), runs_as_root=runs_as_root)
         for move in self._to_root:
             homes.move_to_root(move, root)
-        homes.move_data(root)
+        homes.move_data([move for move in homes.moves if move not in joining], root)
+        for move in homes.moves:
+            if move in joining:
+                filled.join(move, homes.root_of(move.source), self._before)
+        filled.adopt([*self._from_root, *homes.moves], self._leaving, self._before, homes)
+
+    def _is_joining(self, move: Move, root: Path) -> bool:
+        """Return whether the target of a move is a volume with her files that must not be replaced."""
+        homes = self._homes
+        if not self._filled.is_target(move):
+            return False
+        is_replaceable = homes.is_vacant(move, root) or homes.was_copied(move)
+        return not is_replaceable or homes.root_of(move.target) in self._filled.list_shared()
 
     def finish(self) -> None:
         """Record the wanted copies, and delete the others unless they were written to. The root is not mounted."""
@@ -107,7 +129,7 @@ class Handover:
                     continue
                 entry.hardlink_to(file)
             self._moved.add(copy.name)
-            if not runs_as_root:
+            if not (runs_as_root or self._filled.is_target(move)):
                 self._share(home, [path, *path.parents[: len(inner.parts)]], self._homes.root_of(move.target))
 
     def _clear(self, entry: Path, copy: Copy) -> bool:

@@ -13,7 +13,7 @@ from pathlib import Path
 from ...rules import WorkloadOptions
 from ...rules.hosting._data_layout import SINGLE_FILE
 from ..containers._arguments import list_single_files, normal_path
-from ..containers._volume_populate import is_empty, make_file
+from ..containers._volume_populate import is_empty, lock_volume, make_file
 from ..system._layout import claim_layout
 from ..system._mounts import clone_mounts, restrict_mounts
 from ..system._workload import LocalWorkload
@@ -29,16 +29,18 @@ def open_single_files(
         trees = {}
         for target in list_single_files(options):
             claim_layout(workload.folder.parent.parent, has_new_mounts=True)
-            trees[target] = _clone(mounted[target], target, workload.uid_base)
+            hers = options.files.get(target) if target in options.filled else None
+            trees[target] = _clone(mounted[target], target, workload.uid_base, hers.content if hers else b"")
             stack.callback(os.close, trees[target])
             restrict_mounts(trees[target], None, is_read_only=target in read_only)
         yield trees
 
 
-def _clone(volume: Path, target: str, owner: int) -> int:
-    """Return a new mount of the file of a volume. An empty volume gets an empty file."""
-    if is_empty(volume) or _is_half_made(volume / SINGLE_FILE):
-        make_file(volume, f"/{SINGLE_FILE}", owner)
+def _clone(volume: Path, target: str, owner: int, content: bytes) -> int:
+    """Return a new mount of the file of a volume. Only an empty volume gets one with that ``content``."""
+    with lock_volume(volume):
+        if is_empty(volume) or _is_half_made(volume / SINGLE_FILE):
+            make_file(volume, f"/{SINGLE_FILE}", owner, content)
     with suppress(FileNotFoundError):
         opened = os.open(volume / SINGLE_FILE, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC)
         try:

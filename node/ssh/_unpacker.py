@@ -27,6 +27,7 @@ Members = Iterator[tarfile.TarInfo]
 
 _STAGING = Path(".workloadmanager-import")  # in the target folder, and in each volume below it
 _NEW = _STAGING / "new"
+_RECORD = ".workloadmanager-files"  # `RECORD_FOLDER`, which an import neither fills nor deletes
 _LOG_SUFFIXES = ("-wal", "-shm", "-journal")  # SQLite plays these files over whichever database has their name
 _COPY_STAYS = "{} stays as it is, as it is a copied file of the service."
 _KINDS = {stat.S_IFREG: "file", stat.S_IFDIR: "folder", stat.S_IFLNK: "link"}
@@ -234,7 +235,7 @@ def _swap_folder(folder: Path, trash: Path, mounts: set[Path]) -> None:
             status = (_NEW / entry).stat() if (_NEW / entry).is_dir() else entry.stat()
             _swap_folder(entry, trash, mounts)
             _copy_status(status, entry)
-        elif entry != _STAGING:
+        elif entry not in (_STAGING, Path(_RECORD)):
             _throw_away(entry, trash)
     for entry in sorted(staged.iterdir()):
         entry.rename(folder / entry.name)
@@ -317,7 +318,7 @@ def _read_members(archive: tarfile.TarFile, current: list[str]) -> Members:
         if member.islnk():
             member.linkname = _make_relative(member.linkname)
         is_own_link = member.islnk() and member.linkname == member.name
-        if not is_own_link and _STAGING.name not in Path(member.name).parts:
+        if not is_own_link and {_STAGING.name, _RECORD}.isdisjoint(Path(member.name).parts):
             current.append(member.name)
             yield member
             current.clear()
@@ -364,7 +365,7 @@ def _change(step: str, folder: Path, mountpoints: set[Path]) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     os.chdir(folder)
     here = Path.cwd()
-    mounts = {path.relative_to(here) for path in mountpoints if here in path.parents}
+    mounts = {path.relative_to(here) for path in mountpoints if here in path.parents and path.name != _RECORD}
     if step != "swap":
         _discard(mounts)
     match step:

@@ -1,4 +1,4 @@
-"""What `up` notes about the build of a container, for later revisions from any computer (``docs/reference/builds.md``).
+"""What `up` notes about the build and the mounts of a container, for later revisions (``docs/reference/builds.md``).
 
 The facts are labels in the option ``secrets``, which every server and node takes, and which plans do not compare.
 """
@@ -8,6 +8,8 @@ from typing import NamedTuple, Self
 
 _CODE = "build.code."
 _FIXED_CODE = "build.fixed_code."
+_COPIED = "build.copied."
+_LISTS_COPIED = "build.lists_copied"
 _VARIABLE = "build.variable."
 _OMITS_SECRETS = "build.omits_secrets"
 _NO_DIGEST = "".zfill(32)
@@ -16,10 +18,11 @@ _NO_DIGEST = "".zfill(32)
 class BuildRecord(NamedTuple):
     """The facts about one container."""
 
-    code_folders: tuple[str, ...] = ()  # where its Compose file mounts the code; these mounts are left out
+    code_folders: tuple[str, ...] = ()  # where its Compose file mounts the code; these mounts are left out, or copied
     variables: tuple[str, ...] = ()  # the names of those that gave a value to its build
     omits_secrets: bool = False  # whether files with secrets were kept out of its build
     fixed_code: tuple[str, ...] = ()  # mounts that are left out, too, but get no data: files and read-only folders
+    copied_folders: tuple[str, ...] | None = None  # the writable folders that are copies; None if that is not noted
 
     @classmethod
     def read(cls, labels: Collection[str]) -> Self:
@@ -27,13 +30,18 @@ class BuildRecord(NamedTuple):
         folders = tuple(label.removeprefix(_CODE) for label in labels if label.startswith(_CODE))
         variables = tuple(label.removeprefix(_VARIABLE) for label in labels if label.startswith(_VARIABLE))
         fixed_code = tuple(label.removeprefix(_FIXED_CODE) for label in labels if label.startswith(_FIXED_CODE))
-        return cls(folders, variables, _OMITS_SECRETS in labels, fixed_code)
+        copied = tuple(label.removeprefix(_COPIED) for label in labels if label.startswith(_COPIED))
+        return cls(
+            folders, variables, _OMITS_SECRETS in labels, fixed_code, copied if _LISTS_COPIED in labels else None
+        )
 
     def as_labels(self) -> dict[str, str]:
         """Return its entries for the option ``secrets``."""
         labels = [f"{_CODE}{folder}" for folder in self.code_folders]
         labels += [f"{_FIXED_CODE}{path}" for path in self.fixed_code]
         labels += [f"{_VARIABLE}{name}" for name in self.variables]
+        if self.copied_folders is not None:
+            labels += [_LISTS_COPIED, *(f"{_COPIED}{folder}" for folder in self.copied_folders)]
         if self.omits_secrets:
             labels.append(_OMITS_SECRETS)
         return dict.fromkeys(labels, _NO_DIGEST)

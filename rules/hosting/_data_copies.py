@@ -1,24 +1,29 @@
 """The data outside of volumes: folders of an image, and what becomes of copied files that a program has written to."""
 
 import posixpath
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Literal
 
 from ...models.documents import Container
 from ..reservation._options import ContainerReport, WorkloadOptions
+from ._build_record import BuildRecord
 from ._data_layout import find_mountpoint, is_within
 
 _SEALED = "files."  # begins the label of a sealed file
+_LOST = "is lost with its container, if the app has written any there"
+HOW_TO_KEEP = "To keep a mounted folder, let up make it a volume. It says what that needs"
 
-Finding = tuple[str, Literal["moved", "unmounted", "abandoned", "discarded"], str]
+Finding = tuple[str, Literal["moved", "unmounted", "abandoned", "discarded", "at risk"], str]
 """The path, the fate and the reason of a `DataChange`."""
 
 
 def list_copies(options: WorkloadOptions) -> dict[str, object]:
-    """Return the copied files by path, each with its content or with the digest of that."""
+    """Return the files that are mounts of their own by path, each with its content or with the digest of that."""
     secrets = options.secrets.items()
     sealed = {label.removeprefix(_SEALED): digest for label, digest in secrets if label.startswith(_SEALED)}
-    return {**sealed, **{path: file.content for path, file in options.files.items()}}
+    files = {**sealed, **{path: file.content for path, file in options.files.items()}}
+    placed = {path for paths in options.filled.values() for path in paths}
+    return {path: content for path, content in files.items() if path not in placed}
 
 
 def list_folders_without_volume(container: Container, report: ContainerReport) -> list[str]:
@@ -46,11 +51,12 @@ def list_written_without_volume(container: Container, report: ContainerReport) -
 
 
 def plan_copies(
-    old: WorkloadOptions, new: WorkloadOptions, report: ContainerReport, added: Mapping[str, str]
+    old: WorkloadOptions, new: WorkloadOptions, report: ContainerReport, added: Mapping[str, str], kept: Collection[str]
 ) -> Iterator[Finding]:
     """Yield what becomes of the copies of a replaced container.
 
-    ``added`` has the mount points that were on no volume before, each with the words for its new volume.
+    ``added`` has the mount points that can take copies, each with the words for its new volume. ``kept`` has the
+    folders that outlast the container.
     """
     before = list_copies(old)
     after = list_copies(new)
@@ -58,7 +64,7 @@ def plan_copies(
     leaving = {*before, *written} - after.keys()
     homes = {path: home for path in sorted(leaving) if (home := find_mountpoint(added, posixpath.dirname(path)))}
     for home in dict.fromkeys(homes.values()):
-        if report.written_copies is not None:
+        if report.written_copies is not None or home in new.filled:
             yield home, "moved", f"moves to {added[home]}"
         elif not find_mountpoint(old.read_only, home):
             yield home, "abandoned", "is lost: its node moves copied files only once it is upgraded"
@@ -69,4 +75,25 @@ def plan_copies(
             yield path, "unmounted", f"{reason}; the earlier file brings it back"
     for folder in report.written_folders:
         if not find_mountpoint(homes.values(), folder):
-            yield folder, "discarded", "is lost with its container, if the app has written any there"
+            yield folder, "discarded", _LOST
+    for folder in _list_copied_folders(old, new):
+        if not find_mountpoint([*homes.values(), *report.written_folders, *kept], folder):
+            yield folder, "at risk", f"{_LOST}, as your files there are copies. {HOW_TO_KEEP}"
+
+
+def _list_copied_folders(old: WorkloadOptions, new: WorkloadOptions) -> list[str]:
+    """Return the writable folders that a container has as copies.
+
+    Up to 0.21, `up` noted only the files. Unless the file of the new version says more, each may be in such a folder.
+    """
+    noted = BuildRecord.read(old.secrets).copied_folders
+    if noted is not None:
+        return list(noted)
+    sealed = [path for path in list_copies(old) if path not in old.files and not find_mountpoint(old.read_only, path)]
+    noted = BuildRecord.read(new.secrets).copied_folders
+    folders = [folder for folder in noted or () if any(is_within(path, folder) for path in sealed)]
+    unexplained = {*sealed} - ({*list_copies(new)} if noted is not None else set())
+    for folder in sorted({posixpath.dirname(path) for path in unexplained} - {"/", "/etc", "/run/secrets"}):
+        if not find_mountpoint(folders, folder):
+            folders.append(folder)
+    return folders

@@ -18,6 +18,12 @@ LOG_NOTE = "file-log.json"
 """The name of the `LogNote` in the volume of a `SINGLE_FILE`."""
 LOGS_FEATURE = "database_logs"
 """The feature of a node that gives those logs to the container of their file."""
+SIDE_SUFFIXES = (*LOG_SUFFIXES, "-shm", ".wal")
+"""The ends of the names of all files that belong to a database of SQLite or DuckDB."""
+DATABASE_HEAD = 64
+"""The bytes of a file that `is_database` looks at."""
+RECORD_FOLDER = ".workloadmanager-files"
+"""The folder of a volume in which its node records the files of the option ``filled``, and keeps replaced ones."""
 
 
 class LogNote(msgspec.Struct, frozen=True):
@@ -80,6 +86,16 @@ def locate(layout: Layout, path: str) -> Place | None:
     """Return where a folder is stored; None if it has no home."""
     mountpoint = find_mountpoint(layout, path)
     return Place(layout[mountpoint], path.removeprefix(mountpoint) or "/") if mountpoint else None
+
+
+def is_database(name: str, head: bytes) -> bool:
+    """Return whether a file that begins with ``head`` is one of SQLite or DuckDB, or is binary and named as one."""
+    has_header = head.startswith(b"SQLite format 3\0") or head[8:12] == b"DUCK"
+    return has_header or (has_database_name(name) and b"\0" in head)
+
+
+def has_database_name(name: str) -> bool:
+    return name.lower().endswith((".db", ".sqlite", ".sqlite3"))
 
 
 def find_mountpoint(mountpoints: Iterable[str], path: str) -> str:

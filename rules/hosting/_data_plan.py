@@ -35,8 +35,9 @@ class DataChange(NamedTuple):
     """What becomes of the data in one folder of a container.
 
     It is ``unmounted`` if the revision takes its volume away, and ``abandoned`` if the new image looks elsewhere. Both
-    leave it out of sight. It is ``at risk`` if it is not known where the new image looks. It is ``discarded`` if it
-    lies beside copied files or the code of a built image, where the app may or may not have written any.
+    leave it out of sight. It is ``at risk`` if it is not known where the new image looks, or whether the app writes to
+    a copied folder. It is ``discarded`` if it lies beside copied files or the code of a built image, where the app may
+    or may not have written any.
     """
 
     workload_id: int
@@ -198,10 +199,12 @@ def _plan_copies(revising: Revising, container: _Container, new: WorkloadRef) ->
     existing = {format_gwid(revising.reservation.id, ref.workload_id) for ref in revising.before}
     added = {}
     for path, gwid in revising.list_mounts(new).items():
-        if not find_mountpoint(container.mounts, path):
-            caveat = ", unless that has files of its own" if gwid in existing else ""
+        is_filled = path in _get_options(new).filled and path not in container.mounts
+        if is_filled or not find_mountpoint(container.mounts, path):
+            caveat = ", unless that has files of its own" if gwid in existing and not is_filled else ""
             added[path] = f"the volume {revising.name_volume(gwid)}{caveat}"
-    for finding in plan_copies(_get_options(container.old), _get_options(new), container.report, added):
+    kept = [*container.mounts, *container.report.image_volumes]
+    for finding in plan_copies(_get_options(container.old), _get_options(new), container.report, added, kept):
         yield container.describe(*finding)
 
 

@@ -70,6 +70,8 @@ def unseal_options(
     whole = msgspec.structs.replace(options, **given)
     container = content or {}
     mountpoints = [mount["mountpoint"] for mount in container.get("volumes", ())]
+    if content is None:
+        mountpoints = [*options.filled, *options.single_files]
     problems += check_fields(whole, "sealed", container.get("entrypoint", ""), mountpoints)
     InputError.raise_if_any(problems)
     return whole

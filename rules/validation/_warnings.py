@@ -12,6 +12,7 @@ from ..lifecycle._backing_up import describe_long_pause
 from ..reservation._case import Case, is_deletion
 from ..reservation._enums import NextAction
 from ..reservation._formats import Gwid, format_gwid, read_gwid, read_local_id
+from ..reservation._options import FileConflict
 from ..reservation._reports import full_volumes, is_in_pool, list_ending_certificates, list_tls_sites, report_of
 from ..status._backups import build_backup_status
 from ._known import iter_foreign_mounts, list_foreign_members
@@ -200,8 +201,22 @@ def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
                 f"{noun} {wording.label(case, placement.workload_id)} has written to {brief(', '.join(written), 200)}, "
                 f"which is a copy, and in no backup; if that is data, make its folder a {wording.noun('volume')}"
             )
+        for conflict in report_of(result).conflicts:
+            yield _describe_conflict(f"{noun} {wording.label(case, placement.workload_id)}", conflict)
         if beside := report_of(result).written_beside:
             yield describe_files_beside(f"{noun} {wording.label(case, placement.workload_id)}", beside)
+
+
+def _describe_conflict(who: str, conflict: FileConflict) -> str:
+    """Return the warning about a file of a volume that had two versions."""
+    path = printable(brief(conflict.path, 200))
+    aside = f"is set aside as {printable(brief(conflict.aside, 200))}, where cp gets it"
+    match conflict.cause:
+        case "edit":
+            return f"both you and {who} have changed {path}; yours is used, and the other {aside}"
+        case "database":
+            return f"{who} has written to the database {path}, so yours is not used"
+    return f"{who} had a {path} of its own, and its volume another; one of them {aside}"
 
 
 def describe_files_beside(who: str, files: Sequence[str]) -> str:

@@ -80,9 +80,8 @@ def test_a_mount_hides_what_another_has_below_it():
     assert service.files == {"/site/a": File(b"1"), "/site/b": File(b"4")}
 
 
-@pytest.mark.parametrize("source", ["./data", "./data/app.db"])
-def test_a_copy_that_looks_like_data_is_said_to_be_no_volume(source):
-    (note,) = project_of(service_with(f"volumes: ['{source}:/data']"), {"data/app.db": "rows"}).notes
+def test_a_copied_file_that_looks_like_data_is_said_to_be_no_volume():
+    (note,) = project_of(service_with("volumes: ['./data/app.db:/data']"), {"data/app.db": "rows"}).notes
     assert "not a volume" in note.message
 
 

@@ -32,11 +32,10 @@ def test_code_that_the_built_image_has_becomes_no_volume():
     assert project_of(text, files, choices=MOVING_IN).services["web"].volumes == {"/app/uploads": "uploads.folder"}
 
 
-def test_without_the_flag_a_writable_folder_with_files_is_told_that_way():
+def test_without_the_flag_a_writable_folder_that_is_too_large_is_told_that_way():
     text = "services: {web: {image: vault, volumes: ['./data:/data']}}"
-    (note,) = project_of(text, FILES).notes
     (refusal,) = problems_of(text, {"data/db.sqlite3": bytes(500_000)})
-    assert all("--from-docker" in problem.message for problem in (note, refusal))
+    assert "--from-docker" in refusal.message
 
 
 def test_a_folder_that_only_docker_can_look_into_becomes_a_volume(tmp_path):

@@ -21,6 +21,11 @@ _TOO_MUCH = f"a project carries {MAX_FILES_BYTES // 1024} KiB of files; put thes
 class CannotCopy(Exception):
     """A mounted file or folder is too large for a reservation, or is not readable."""
 
+    @property
+    def cause(self) -> str:
+        """Its message without the advice, which does not hold once the app has data there."""
+        return str(self).partition("; ")[0]
+
 
 class Copies:
     """Adds files to services, which share one limit for their size."""

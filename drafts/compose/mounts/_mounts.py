@@ -1,4 +1,4 @@
-"""``volumes``, ``tmpfs``, ``configs`` and ``secrets``: empty folders become volumes, and local files are copied."""
+"""``volumes``, ``tmpfs``, ``configs`` and ``secrets``: writable folders become volumes, and other files are copied."""
 
 import posixpath
 import re
@@ -10,6 +10,7 @@ from typing import NamedTuple
 from ....common.amounts import bytes_in
 from ....errors import InputError
 from ....rules import find_mountpoint
+from ....rules.hosting._data_layout import has_database_name
 from ....schema import brief, near_miss
 from .. import _keys as keys
 from .._image_keys import advise_on_code, is_built_code, is_built_in, require_code_in_image
@@ -17,7 +18,8 @@ from .._project import Service
 from .._reader import Reader
 from .._tree import Part
 from ._copies import CannotCopy, Copies, is_external, read_mode
-from ._names import CLOCK_PATH, SYSTEM_PATH, is_data, is_database, is_file_name, is_only_read, may_be_folder
+from ._filled import Bind, FilledVolumes
+from ._names import CLOCK_PATH, SYSTEM_PATH, is_data, is_file_name, is_only_read, may_be_folder
 from ._shares import Shares, advise_sharing
 from ._volumes import Volumes
 
@@ -47,6 +49,7 @@ class Mounts:
         self._shares = Shares(reader, extension.get("share"), shares)
         self._skipped: dict[str, Part] = {}  # the entries of ``skip_mounts``
         self._sources: set[str] = set()
+        self._bound_volumes: set[str] = set()  # the named ones that stand for a folder
         skipped = extension.get("skip_mounts")
         with reader.at(skipped):
             self._skipped = {_normalize(self._text(part)): part for part in skipped.items()}
@@ -54,6 +57,7 @@ class Mounts:
         self._mounts = {name: self._list_mounts(service) for name, service in reader.project.services.items()}
         self._data_folders: set[str] = set()  # those of the project that move in
         self._data_files: set[str] = set()
+        self._filled = FilledVolumes(reader, self._volumes, self._copies)
         for service in reader.project.services.values():
             for target, mount in self._mounts[service.name].items():
                 if mount.source and not mount.is_volume:
@@ -84,6 +88,11 @@ class Mounts:
             self._data_folders.add(written)
         elif self._is_data_file(service, target, mount):
             self._data_files.add(written)
+        elif _normalize(mount.source) not in self._skipped:
+            self._filled.look_at(self._describe_bind(service, target, mount.source), is_read_only=mount.is_read_only)
+
+    def _describe_bind(self, service: Service, target: str, source: str) -> Bind:
+        return Bind(service, target, *self._locate(source), self._list_sent(service, target))
 
     def _is_data_file(self, service: Service, target: str, mount: _Mount) -> bool:
         """Return whether a mounted file gets a volume. Only Docker can fill that, so otherwise it has to be new."""
@@ -97,7 +106,7 @@ class Mounts:
         with suppress(InputError):
             if name and self._reader.folder.kind(name) == "file":
                 return self._is_moving_in or not self._reader.folder.read(name, 0).content
-            return self._is_moving_in or is_database(written)
+            return self._is_moving_in or has_database_name(written)
         return self._is_moving_in
 
     def _is_file(self, source: str, target: str) -> bool:
@@ -182,7 +191,7 @@ class Mounts:
         self._volumes.finish()
         with self._reader.at(declared := self._reader.top.get("volumes")):
             for name, part in declared.fields().items():
-                if not self._volumes.has(name) and not name.startswith("x-"):
+                if not (self._volumes.has(name) or name in self._bound_volumes or name.startswith("x-")):
                     self._reader.note(part, "is not created: no service mounts it")
 
     def _mounts_of(self, service: Service) -> Iterator[tuple[str, _Mount]]:
@@ -217,10 +226,26 @@ class Mounts:
             if is_read_only:
                 options_of_tmpfs.append("ro")
             return target, _Mount(part, partial(self._tmpfs, service, options_of_tmpfs))
+        if kind == "volume" and (device := self._read_device(source)):
+            kind = "bind"
+            source, options_of_device = device
+            is_read_only = is_read_only or "ro" in options_of_device
         if kind == "bind":
-            add = partial(self._bind, service, part, source, is_read_only=is_read_only)
-            return target, _Mount(part, add, is_read_only, source)
+            return target, _Mount(part, partial(self._bind, service, part, source), is_read_only, source)
         return target, _Mount(part, partial(self._volume, service, part, source), is_read_only, source, is_volume=True)
+
+    def _read_device(self, name: str) -> tuple[str, list[str]] | None:
+        """Return the folder and the mount options of a named volume whose ``driver_opts`` only bind that folder."""
+        about = self._reader.top.get("volumes").fields().get(name)
+        if about is None or about.get("driver_opts").content is None:
+            return None
+        given = {key: self._text(part) for key, part in about.get("driver_opts").fields().items()}
+        options = [option.strip() for option in given.get("o", "").split(",")]
+        is_local = self._text(about.get("driver")) in ("", "local") and not is_external(self._reader, about)
+        if not (is_local and given.get("device") and {"bind", "rbind"} & {*options}):
+            return None
+        self._bound_volumes.add(name)
+        return given["device"], options
 
     def _short(self, part: Part) -> tuple[str, str, str, bool]:
         """Split a mount in the short syntax. Interpolate first, since defaults contain colons, too."""
@@ -293,7 +318,7 @@ class Mounts:
             return None, posixpath.normpath(source).replace("//", "/")
         return name, name if name == "." else f"./{name}"
 
-    def _bind(self, service: Service, part: Part, source: str, target: str, *, is_read_only: bool) -> None:
+    def _bind(self, service: Service, part: Part, source: str, target: str) -> None:
         name, written = self._locate(source)
         if CLOCK_PATH.fullmatch(written):
             self._reader.note(part, "is ignored: containers have UTC; set the variable TZ for another zone")
@@ -302,16 +327,17 @@ class Mounts:
             self._shares.add(service, part, target)
         elif SYSTEM_PATH.fullmatch(written):
             raise part.error(f"{brief(written)}: {keys.SHARED}")
+        elif self._filled.has(bind := self._describe_bind(service, target, source)):
+            self._filled.add(bind, part, is_file=self._is_file(source, target))
         elif self._is_volume_already(service, written, target):
             self._volumes.add_folder(service, part, written, target, is_file=self._is_file(source, target))
             self._note_empty(part, self._describe_volume(service, written, target))
         elif self._is_copy_already(service, target) and (not name or self._reader.folder.kind(name) == "missing"):
             self._copies.add_missing(service, part, written, target)
+            service.code_folders += {target}.intersection(self._reader.deployed.code_folders.get(service.name, ()))
         elif name and (paths := self._copies.add_mounted(service, part, name, target)):
             service.copies[target] = written
-            if not is_read_only and (paths != [""] or is_data(name, service.files[target])):
-                note = f"{brief(written)} is copied, and is not a volume: for data, use a named volume"
-                self._reader.note(part, note + self._advise_on_data(name))
+            self._note_copy(service, part, name, target, is_folder=paths != [""])
         elif is_file_name(source, target) and not (name and self._reader.folder.kind(name) == "folder"):
             self._copies.add_missing(service, part, written, target)
         else:
@@ -320,6 +346,16 @@ class Mounts:
             if not name:
                 note += advise_on_code(service, written) or advise_sharing(self._reader, written, "the real folder")
             self._note_empty(part, note)
+
+    def _note_copy(self, service: Service, part: Part, name: str, target: str, *, is_folder: bool) -> None:
+        """Note a copy that may get data. Such a folder is code, and later revisions guard what is written there."""
+        if self._mounts[service.name][target].is_read_only:
+            return
+        if is_folder:
+            service.code_folders.append(target)
+        if is_folder or is_data(name, service.files[target]):
+            note = f"{brief(service.copies[target])} is copied, and is not a volume: for data, use a named volume"
+            self._reader.note(part, note + self._advise_on_data(name))
 
     def _check_modes(self, part: Part) -> None:
         """Refuse a share with a mode that Compose does not have. A misspelled ``ro`` would leave it writable."""
@@ -362,8 +398,12 @@ class Mounts:
 
     def _is_copy_already(self, service: Service, target: str) -> bool:
         """Return whether a mount has brought files. A computer that lacks them must not put a volume there."""
-        copies = self._reader.deployed.files.get(service.name, ())
-        return any(find_mountpoint(self._mounts[service.name], path) == target for path in copies)
+        return bool(self._list_sent(service, target))
+
+    def _list_sent(self, service: Service, target: str) -> list[str]:
+        """Return the paths of the files that a mount has brought to the running service."""
+        paths = self._reader.deployed.files.get(service.name, ())
+        return [path for path in paths if find_mountpoint(self._mounts[service.name], path) == target]
 
 
 def _normalize(source: str) -> str:

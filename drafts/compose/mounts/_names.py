@@ -10,6 +10,7 @@ from collections.abc import Iterable
 
 from ....errors import InputError
 from ....rules import MAX_NAME, File, name_problem
+from ....rules.hosting._data_layout import has_database_name
 from .._folder import Folder
 from .._reader import Reader
 
@@ -104,12 +105,7 @@ def may_be_folder(project: Folder, name: str) -> bool:
 
 def is_data(name: str, file: File) -> bool:
     """Guess whether a program writes to a file."""
-    return not file.content or is_database(name) or name.endswith(".log")
-
-
-def is_database(name: str) -> bool:
-    """Return whether a file has the name of a database."""
-    return name.lower().endswith((".db", ".sqlite", ".sqlite3"))
+    return not file.content or has_database_name(name) or name.endswith(".log")
 
 
 def is_only_read(name: str) -> bool:

@@ -59,6 +59,10 @@ class Volumes:
         """Return whether the app has a volume that is named after a source."""
         return self.name_after(written) in self._reader.deployed.volumes
 
+    def find_present(self, service: Service, target: str, written: str) -> str:
+        """Return the volume that the app has for a mounted folder; empty if it has none."""
+        return self._kept.get((service.name, target)) or (self.name_after(written) if self.exists(written) else "")
+
     def name_after(self, written: str) -> str:
         """Return the name that a source gives a new volume."""
         return volume_names(written, self._host_names)[0]
@@ -101,7 +105,7 @@ class Volumes:
         service.volumes[target] = volume.name
 
     def finish(self) -> None:
-        """Mount each folder that lies in another one wherever that is, and say which volumes are files."""
+        """Mount each folder that lies in another one wherever that is, and say which volumes are files or get some."""
         project = self._reader.project
         places = {project.services[name].volumes[target]: place for (name, target), place in self._places.items()}
         for (name, target), place in self._places.items():
@@ -113,6 +117,8 @@ class Volumes:
         for name in project.volumes:
             if self._is_file.get(name):
                 project.set_kind(name, is_file=True)
+        for service in project.services.values():
+            service.filled = {target for target, name in service.volumes.items() if project.volumes[name].gets_files}
 
     def _list_kept_inside(self, service: Service, target: str) -> dict[str, str]:
         """Return the volumes that a running mount has inside. On this computer, their folders may lie elsewhere."""

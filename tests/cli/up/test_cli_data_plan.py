@@ -246,7 +246,7 @@ def test_a_copied_folder_with_data_is_kept_from_a_redeploy_and_moves_to_a_volume
     assert "has written to /data, which is a copy, and in no backup" in " ".join(shop.run("ps --key alice").out.split())
     refusal = shop.up("--image db=notes:2", 1).err
     assert "--delete-data db:/data" in refusal
-    assert "mount a named volume in its place" in refusal
+    assert "let up make it a volume" in refusal
     write_db(shop, "volumes: ['rows:/data']", "notes")
     shop.reports.clear()
     printed = shop.up().out
@@ -256,7 +256,7 @@ def test_a_copied_folder_with_data_is_kept_from_a_redeploy_and_moves_to_a_volume
 
 def test_a_written_copy_is_named_when_it_gets_other_content_or_loses_its_service(shop):
     copy_ledger(shop, written_copies=["/data/ledger"])
-    assert "The data of" not in shop.up("--memory db=2GiB").out
+    assert "The data of db in /data/ledger" not in shop.up("--memory db=2GiB").out
     shop.write("other", "data/ledger")
     assert "The data of db in /data/ledger goes out of sight" in shop.up().out
     assert "--hide-data db" in shop.run("reservation rollback 1 --yes", 1).err

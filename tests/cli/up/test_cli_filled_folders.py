@@ -1,0 +1,248 @@
+"""A writable folder with her files becomes a volume, unless that is more than her `up` has asked for."""
+
+import shutil
+
+import pytest
+from support.composing import service_with
+
+from workloadmanager import apps, drafts
+from workloadmanager.rules import options_in
+
+from ..apps import shop_in
+from ..conftest import NODE
+
+EARLIER = ("options", "change", "stop", "mounts", "hostname", "grace", "single_files")
+"""The features of a node of 0.21.0."""
+AT_RISK = "The data of web in /data is lost with its container"
+DATABASE = b"SQLite format 3\0" + bytes(100)
+
+
+@pytest.fixture
+def shop(keys, cli, monkeypatch):
+    with shop_in(keys.parent, cli, monkeypatch) as made:
+        made.offer(*EARLIER, "filled")
+        (made.folder / "data").mkdir()
+        made.write("first", "data/settings.js")
+        made.write(service_with("volumes: ['./data:/data']"))
+        yield made
+
+
+def run_with_copies(shop):
+    """Order the app on a node of 0.21.0, and upgrade that."""
+    shop.offer(*EARLIER)
+    printed = shop.up().out
+    shop.offer(*EARLIER, "filled")
+    return printed
+
+
+def rent_with_copies(shop):
+    """Do so at the node of somebody else."""
+    shop.offer(*EARLIER)
+    shop.up(status=3)
+    shop.run("reservation sign farmer 1 --key farmer")
+    shop.up()
+    shop.offer(*EARLIER, "filled")
+
+
+def make_planner(shop):
+    """The planner of the dashboard, which has neither her key nor her files."""
+    base = drafts.read_present(shop.manager, 1, None)
+    return apps.Planner(shop.manager, base, base.reply.reservation.epoch)
+
+
+def plan_update(shop):
+    planner = make_planner(shop)
+    return " ".join(planner.plan_action("update", planner.find_services("update", ())).warnings)
+
+
+def list_placed(shop, service="web"):
+    """The content of the files that the node writes into volumes, by mount point and path."""
+    options = shop.options(service)
+    return {target: {path: options.files[path].content for path in paths} for target, paths in options.filled.items()}
+
+
+def name_volumes(shop, service="web"):
+    text = shop.text()
+    names = {f"1-{options['workload_id']}": options.get("name") for options in text["options"]}
+    return {mount["mountpoint"]: names[mount["volume_id"]] for mount in shop.runs[service]["volumes"]}
+
+
+def test_a_folder_with_files_is_a_volume_that_gets_each_edit(shop):
+    assert "./data becomes the volume data.folder" in shop.up().out
+    assert list_placed(shop) == {"/data": {"/data/settings.js": b"first"}}
+    assert "Nothing differs" in shop.up().out
+
+    shop.write("second", "data/settings.js")
+    assert "The data of" not in shop.up().out
+    assert list_placed(shop) == {"/data": {"/data/settings.js": b"second"}}
+
+    (shop.folder / "data/settings.js").unlink()
+    shop.up()
+    assert (list_placed(shop), name_volumes(shop)) == ({"/data": {}}, {"/data": "data.folder"})
+
+
+def test_a_folder_that_began_empty_gets_no_files_later(shop):
+    (shop.folder / "data/settings.js").unlink()
+    shop.up()
+    shop.write("for tests", "data/flows.json")
+    assert "Nothing differs" in shop.up().out
+    assert shop.options("web").files == {}
+
+
+def test_a_computer_that_lacks_the_folder_leaves_its_files(shop):
+    shop.up()
+    shutil.rmtree(shop.folder / "data")
+    shop.up("--memory web=2GiB")
+    assert list_placed(shop) == {"/data": {"/data/settings.js": b"first"}}
+
+
+def test_a_volume_still_gets_her_files_after_nothing_has_mounted_it(shop):
+    shop.up()
+    shop.write(service_with(""))
+    shop.up()
+    shop.write(service_with("volumes: ['./data:/data']"))
+    shop.write("second", "data/settings.js")
+    shop.up()
+    assert list_placed(shop) == {"/data": {"/data/settings.js": b"second"}}
+
+
+def test_a_read_only_mount_is_a_copy_unless_another_service_writes_its_folder(shop):
+    (shop.folder / "conf").mkdir()
+    shop.write("on", "conf/app.ini")
+    reader = "  reader: {image: nginx, volumes: ['./data:/srv:ro', './conf:/conf:ro']}\n"
+    shop.write(service_with("volumes: ['./data:/data', './conf/app.ini:/data/app.ini']") + reader)
+    shop.up()
+    assert name_volumes(shop, "reader") == {"/srv": "data.folder"}
+    assert list_placed(shop, "reader") == {"/srv": {"/srv/settings.js": b"first"}}
+    assert [*shop.options("reader").copies, *shop.options("web").copies] == ["/conf/app.ini", "/data/app.ini"]
+
+
+def test_the_files_of_an_inner_folder_go_to_its_own_volume_unless_that_began_empty(shop):
+    (shop.folder / "data/conf").mkdir()
+    (shop.folder / "data/rows").mkdir()
+    shop.write("on", "data/conf/app.ini")
+    inner = "  inner: {image: nginx, volumes: ['./data/conf:/conf:ro', './data/rows:/rows']}\n"
+    shop.write(service_with("volumes: ['./data:/data']") + inner)
+    shop.up()
+    shop.write("for tests", "data/rows/table")
+    assert "Nothing differs" in shop.up().out
+    assert list_placed(shop) == {"/data": {"/data/settings.js": b"first"}, "/data/conf": {"/data/conf/app.ini": b"on"}}
+    assert name_volumes(shop)["/data/conf"] == name_volumes(shop, "inner")["/conf"]
+
+
+def test_a_database_file_fills_a_new_volume_and_may_then_grow_on_her_computer(shop):
+    (shop.folder / "app.db").write_bytes(DATABASE)
+    shop.write("rows", "app.db-wal")
+    shop.write(service_with("volumes: ['./app.db:/app.db']"))
+    assert "./app.db is sent without its log" in shop.up().out
+    assert list_placed(shop) == {"/app.db": {"/app.db": DATABASE}}
+    assert "Nothing differs" in shop.up().out
+
+    (shop.folder / "app.db").write_bytes(DATABASE + bytes(500_000))
+    assert "only cp replaces its database" in shop.up().out
+    assert (name_volumes(shop), shop.options("web").single_files) == ({"/app.db": "app.db.folder"}, ("/app.db",))
+
+
+def test_a_folder_that_has_grown_too_large_is_not_advised_to_get_another_volume(shop):
+    shop.up()
+    (shop.folder / "data/dump").write_bytes(bytes(500_000))
+    refusal = " ".join(shop.up(status=1).err.split())
+    assert "leave only the files that it should get from you" in refusal
+    assert "use a volume" not in refusal
+
+
+def test_a_volume_that_only_binds_a_folder_is_that_folder(shop):
+    declared = "volumes: {data: {driver: local, driver_opts: {type: none, o: bind, device: ./data}}}\n"
+    shop.write(service_with("volumes: ['data:/data']") + declared)
+    assert "is not created" not in shop.up().out
+    assert list_placed(shop) == {"/data": {"/data/settings.js": b"first"}}
+    shop.edit("type: none, o: bind, device: ./data", "type: nfs, o: addr=192.0.2.9, device: ':/data'")
+    assert "is storage outside this project" in shop.up(status=1).err
+
+
+def test_on_an_earlier_node_the_folder_is_a_copy_and_each_plan_that_replaces_it_says_so(shop):
+    shop.offer(*EARLIER)
+    assert "after its farmer has upgraded its node" in shop.up().out
+    assert (shop.runs["web"]["volumes"], list(shop.options("web").copies)) == ([], ["/data/settings.js"])
+    assert "Nothing differs" in shop.up().out
+    assert AT_RISK in shop.up("--memory web=2GiB").out
+    assert AT_RISK in plan_update(shop)
+    assert AT_RISK in shop.run("rollback --yes --key alice").out
+    assert AT_RISK not in shop.run("stop --yes --key alice").out
+
+
+def test_a_single_copied_file_puts_no_folder_at_risk(shop):
+    shop.write(service_with("volumes: ['./data/settings.js:/data/settings.js']"))
+    shop.up()
+    assert "The data of" not in shop.up("--memory web=2GiB").out + plan_update(shop)
+
+
+def test_the_next_up_converts_a_running_app_and_a_rollback_keeps_its_volume(shop):
+    run_with_copies(shop)
+    shop.write("second", "data/settings.js")
+    printed = shop.up().out
+    assert "The data of web in /data moves to the volume data.folder." in printed
+    assert AT_RISK not in printed
+
+    assert "The data of" not in shop.run("rollback --yes --key alice").out
+    assert (list_placed(shop), name_volumes(shop)) == (
+        {"/data": {"/data/settings.js": b"first"}},
+        {"/data": "data.folder"},
+    )
+
+
+def test_a_pasted_file_converts_a_running_app_without_her_files(shop):
+    run_with_copies(shop)
+    planner = make_planner(shop)
+    deployed = drafts.read_deployed(planner.base.current)
+    plan = planner.plan_project(drafts.read_pasted(service_with("volumes: ['./data:/data']"), {}, deployed).project)
+    (web,) = drafts.Version.read(shop.manager, plan.text).services.values()
+    assert options_in({"options": web.options}).filled == {"/data": ("/data/settings.js",)}
+    assert web.options["sealed"] == shop.runs["web"]["options"]["sealed"]
+
+
+def test_a_volume_that_costs_money_is_ordered_only_once_she_states_its_size(shop):
+    shop.sell()
+    rent_with_copies(shop)
+    printed = " ".join(shop.up().out.split())
+    assert "Nothing differs" in printed
+    assert "A volume for it costs money. To order one, add x-workloadmanager: {volume_size: {./data: 1}}" in printed
+    assert AT_RISK in shop.up("--image web=nginx:1.28").out
+
+    shop.write(service_with("volumes: ['./data:/data']") + "x-workloadmanager: {volume_size: {./data: 1}}\n")
+    printed = shop.up("--dry-run").out
+    assert "moves to the volume data.folder" in printed
+    assert "EUR" in printed
+
+
+def test_an_unchanged_up_waits_for_no_farmer(shop):
+    shop.run("farm edit green --farmer farmer")
+    rent_with_copies(shop)
+    printed = " ".join(shop.up().out.split())
+    assert "Nothing differs" in printed
+    assert "needs the signatures of others" in printed
+
+
+def test_a_node_without_room_for_the_volume_still_gets_her_updates(shop):
+    shop.write(service_with("volumes: ['./data:/data', 'rows:/rows']") + "volumes: {rows: }\n")
+    run_with_copies(shop)
+    shop.manager.nodes_update_total_capacity(node_id=NODE.node_id, resources={"cru": 4, "mru": 8, "sru": 5})
+    printed = " ".join(shop.up("--image web=nginx:1.28").out.split())
+    assert "It cannot become a volume yet" in printed
+    assert AT_RISK in printed
+
+
+def test_naming_another_service_converts_nothing(shop):
+    shop.write(service_with("volumes: ['./data:/data']") + "  db: {image: postgres}\n")
+    run_with_copies(shop)
+    assert "an up that names no service" in " ".join(shop.up("--memory db=2GiB db").out.split())
+    assert shop.did == ["changes db"]
+
+
+def test_ps_names_the_files_of_which_there_were_two_versions(shop):
+    aside = "/data/.workloadmanager-files/1/settings.js"
+    shop.reports["web"] = {"conflicts": [["/data/settings.js", "edit", aside], ["/data/app.db", "database", ""]]}
+    assert aside in shop.up().out
+    printed = " ".join(shop.run("ps --key alice").out.split())
+    assert f"have changed /data/settings.js; yours is used, and the other is set aside as {aside}" in printed
+    assert "has written to the database /data/app.db, so yours is not used" in printed
