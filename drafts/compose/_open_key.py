@@ -76,6 +76,14 @@ def read_open_ports(reader: Reader, key: Part, flags: Sequence[str], left_out: C
         _note_closed_ports(reader, service, lines[name])
 
 
+def find_mapped_port(reader: Reader, service: Service, public: int) -> int:
+    """Return the container's side of the TCP line that has a port as its host's side; 0 if no line has."""
+    for line in _read_lines(reader, service):
+        if line.protocol == "tcp" and public in line.public:
+            return line.targets[min(line.public.index(public), len(line.targets) - 1)]
+    return 0
+
+
 def _read_lines(reader: Reader, service: Service) -> Iterator[_Line]:
     """Yield the lines of a service. `read_settings` has reported the malformed ones."""
     for part in service.part.get("ports").items() if service.ports else ():

@@ -7,9 +7,10 @@ from ...errors import InputError
 from ...rules import MAX_SITES
 from ...schema import brief, near_miss
 from ..inputs._site_syntax import TOO_MANY, Publication, port_in, truth_of, web_name
+from ._open_key import find_mapped_port
 from ._project import Service
 from ._reader import LimitExceeded, Reader
-from ._service_keys import tcp_ports
+from ._service_keys import list_exposed_ports, tcp_ports
 from ._tree import Part
 
 _FORM = "the form is SERVICE[:PORT][=NAME]"
@@ -59,9 +60,21 @@ def _read(reader: Reader, part: Part, text: str) -> tuple[Service, Publication]:
     except InputError as error:
         raise InputError(f"{error.message}; {_FORM}") from error
     ports = () if number else tcp_ports(reader, services[key])
-    wanted = Publication(name, number, ports=ports, origin=part.problem(""))
+    mapped_port = _find_other_side(reader, services[key], number)
+    wanted = Publication(name, number, ports=ports, mapped_port=mapped_port, origin=part.problem(""))
     named = f"={name}" if name else ""
     at = f":{number}" if number else ""
     return services[key], replace(
         wanted, port_example=f"{key}:{{}}{named}", name_example="" if name else f"{key}{at}=NAME"
     )
+
+
+def _find_other_side(reader: Reader, service: Service, port: int) -> int:
+    """Return the container's side of a port that the file has only as the host's side; otherwise 0."""
+    mapped_port = find_mapped_port(reader, service, port) if port else 0
+    if not mapped_port or port in tcp_ports(reader, service):
+        return 0
+    with reader.aside() as quiet, quiet.at(service.part):
+        if port in list_exposed_ports(quiet, service):
+            return 0
+    return mapped_port

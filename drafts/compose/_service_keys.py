@@ -43,7 +43,12 @@ def read_settings(reader: Reader, service: Service) -> None:
 
 def tcp_ports(reader: Reader, service: Service) -> tuple[int, ...]:
     """Return the TCP ports of a service: those of ``ports``, or else those of ``expose``."""
-    return tcp_ports_in(service.ports) or tcp_ports_in(_Settings(reader, service).listed(service.part.get("expose")))
+    return tcp_ports_in(service.ports) or list_exposed_ports(reader, service)
+
+
+def list_exposed_ports(reader: Reader, service: Service) -> tuple[int, ...]:
+    """Return the TCP ports of ``expose``."""
+    return tcp_ports_in(_Settings(reader, service).listed(service.part.get("expose")))
 
 
 def set_millicores(service: Service, millicores: int) -> None:

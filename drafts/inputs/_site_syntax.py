@@ -43,6 +43,7 @@ class Publication:
     port: int = 0  # 0 for the only one that the container has
     gateway: str = ""  # a node, by id or name; empty for the requested one, or the best
     ports: tuple[int, ...] = ()  # the container's ports in the file, which win over those of the image
+    mapped_port: int = 0  # the container's side, if the file has ``port`` only as the host's side of a line
     origin: Problem = field(default=Problem("", "publish"), compare=False)  # its location, for errors
     port_example: str = field(default="", compare=False)  # how a port is written there, with {} for it
     name_example: str = field(default="", compare=False)  # likewise for a name, if it has none

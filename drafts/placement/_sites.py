@@ -82,7 +82,7 @@ def publish(containers: Sequence[Fields], gateways: Gateways, defaults: Defaults
         try:
             name, gateway = _name_and_gateway(each, gateways, defaults.name, present)
             own = (site for site in present if (site.name, site.workload_id) == (name, container.get("workload_id")))
-            port = each.port or _port(each, container, defaults.ports_of, next((site.port for site in own), 0))
+            port = _port(each, container, defaults.ports_of, next((site.port for site in own), 0))
         except InputError as error:
             problems.append(replace(each.problem(error.message), next_step=error.next_step))
             continue
@@ -143,7 +143,14 @@ def _name_and_gateway(
 
 
 def _port(wanted: Publication, container: Fields, ports_of: PortsOf, present: int) -> int:
-    """Return the only port in the file, else the site's current port, else the only port of the image."""
+    """Return the given port, else the only one in the file, else the site's current one, else the image's only one."""
+    if wanted.mapped_port and wanted.port != present and wanted.port not in ports_of(container):
+        example = wanted.port_example.replace("{}", str(wanted.mapped_port))
+        reason = f"{wanted.port} is the host's side of {wanted.port}:{wanted.mapped_port}"
+        advice = f"give the container's side{_as_in(example)}, or add {wanted.port} to expose if it listens there, too"
+        raise InputError(f"{reason}; {advice}")
+    if wanted.port:
+        return wanted.port
     ports = _plain(wanted.ports)
     if len(ports) != 1 and present:
         return present

@@ -96,6 +96,12 @@ def find_closed_ports(pid: int, ports: set[int]) -> set[int]:
     return ports - set(_listening(pid))
 
 
+def describe_open_ports(pid: int) -> str:
+    """Return the lowest TCP ports on which a container listens, as the end of a sentence; empty if it has none."""
+    ports = sorted(set(_listening(pid)))[:_MAX_PORTS]
+    return f"; it listens on {', '.join(map(str, ports))}" if ports else ""
+
+
 def is_listening(pid: int) -> bool:
     """Return whether a container listens on any TCP port, except on loopback."""
     return any(_listening(pid))

@@ -204,6 +204,9 @@ def test_requirements_have_names(home):
     ("service", "extension", "given", "wanted"),
     [
         ("ports: ['8080:3000', '53/udp']", "", ["web"], [("my-shop", 3000)]),
+        ("ports: ['8080:80', '9090:8080']", "", ["web:8080"], [("my-shop", 8080)]),
+        ("ports: ['8080:80']\n    expose: [8080]", "", ["web:8080"], [("my-shop", 8080)]),
+        ("ports: ['8080:80/udp']", "", ["web:8080"], [("my-shop", 8080)]),
         ("ports: [80, 443]", "publish: web", [], [("my-shop", 80)]),
         ("expose: ['9000']", "publish: {web: [a, b]}", [], [("a", 9000), ("b", 9000)]),
         ("", "publish: {'web:81': yes}", [], [("my-shop", 81)]),
@@ -220,6 +223,9 @@ def test_a_service_has_the_name_of_the_reservation_and_its_own_port(home, servic
     [
         ("ports: [3000, 9000]", "web=a", "has the ports 3000, 9000; give the one that answers HTTP, as in web:3000=a"),
         ("", "web", "as in web:80"),
+        ("ports: ['8080:80']", "web:8080=a", "the host's side of 8080:80; give the container's side, as in web:80=a"),
+        ("ports: ['127.0.0.1:81-82:7001-7002']", "web:82", "as in web:7002"),
+        ("ports: [{published: 8080, target: 80}]", "web:8080", "as in web:80"),
         ("", "wep", "web"),
         ("", "8080:80", "SERVICE[:PORT][=NAME]"),
         ("", "web=a:80", "SERVICE[:PORT][=NAME]"),

@@ -1,5 +1,6 @@
 """``ps`` and ``events`` say when and why a service exited, and what runs after a rollback."""
 
+import itertools
 import json
 import time
 
@@ -72,6 +73,20 @@ def test_up_and_ps_say_the_same_of_a_late_service_and_up_does_not_restart_it(sho
     assert "1/web is late: it does not listen" in deployed.err
     for line in list_advice(status.name):
         assert (line in listed, line in deployed.err) == (True, True)
+
+
+def test_up_lets_a_late_service_notice_a_revision_that_changes_only_what_is_around_it(shop, monkeypatch):
+    send_result(shop, LATE)
+    shop.is_on = True
+    polls = itertools.count()
+
+    def recover_later(*_):
+        if next(polls) == 3:
+            send_result(shop, "")
+            shop.is_on = True
+
+    monkeypatch.setattr("workloadmanager.apps._waiting.pause", recover_later)
+    assert "runs as revision 2" in shop.up("--memory db=2GiB --timeout 0").out
 
 
 def test_a_plan_that_would_interrupt_a_late_service_says_so(shop):

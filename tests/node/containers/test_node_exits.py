@@ -17,7 +17,7 @@ from workloadmanager.node.system._podman import ContainerState, Podman  # privat
 from workloadmanager.node.system._process import Timeouts  # private: as above
 from workloadmanager.node.system._tasks import KeyedSemaphore, Tasks, Trial  # private: as above
 from workloadmanager.node.system._workload import LocalWorkload, Record  # private: as above
-from workloadmanager.rules import append_log_lines, split_log_lines
+from workloadmanager.rules import Healthcheck, append_log_lines, split_log_lines
 
 SERVICE = "trap exit TERM; echo begins; until [ -e /end ]; do sleep 0.1; done; mv /end /last; . /last"
 
@@ -82,7 +82,7 @@ def test_processes_that_are_killed_for_memory_are_recorded_once_a_minute_and_are
 
 
 @contextmanager
-def watching(workload, record, age, trial=None, *, has_data=False):
+def watching(workload, record, age, trial=None, *, has_data=False, check=None):
     """Yield the task that watches this process as a container of some age. It listens only on loopback."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         pidfd = server.fileno()  # like that of a running process, it is never readable; some Pythons open no pidfds
@@ -92,10 +92,11 @@ def watching(workload, record, age, trial=None, *, has_data=False):
             started = time.monotonic() - age
             watcher = Watcher(task, record, Podman(), os.getpid(), {}, KeyedSemaphore(1), ports.copy, started)
             watcher.reaches_data = lambda: has_data
-            watcher.watch(pidfd, None, None)
+            watcher.watch(pidfd, check, None)
 
         task = Tasks(threading.Condition(), threading.Event()).start(workload, work, trial=trial)
-        until(lambda: task.status not in (("pending", ""), ("pending", "starting")), "the first look")
+        beginnings = ("", "starting", "waiting for its health check to pass")
+        until(lambda: task.state != "pending" or task.status[1] not in beginnings, "the first look")
         yield task
         task.cancel()
         until(lambda: task.is_finished, "the end of the task")
@@ -105,6 +106,23 @@ def watching(workload, record, age, trial=None, *, has_data=False):
 def test_a_new_container_has_five_minutes_to_open_its_published_port_and_is_watched_further(workload, age, state):
     with watching(workload, Record(awaits_ports=True), age) as task:
         assert (task.state, "listen on 0.0.0.0:" in task.status[1], task.is_finished) == (state, True, False)
+
+
+@pytest.mark.parametrize("trial", [None, Trial(10, has_to_end=False)], ids=["new", "revision"])
+@pytest.mark.parametrize("has_data", [False, True])
+@pytest.mark.parametrize(("age", "state"), [(200, "pending"), (301, "failed")])
+def test_a_short_health_check_does_not_cut_those_five_minutes(workload, age, state, has_data, trial):
+    check = Healthcheck(("CMD", "false"), interval=3, timeout=1, start_period=3, start_interval=1, retries=3)
+    with watching(workload, Record(awaits_ports=True), age, trial, has_data=has_data, check=check) as task:
+        until(lambda: task.state == state, "the verdict")
+        assert task.is_late == (has_data and state == "failed")
+
+
+@pytest.mark.parametrize("age", [1, 301])
+def test_a_node_names_the_ports_that_are_open_in_place_of_the_published_one(workload, monkeypatch, age):
+    monkeypatch.setattr("workloadmanager.node.containers._probes._listening", lambda _: iter([443, 80, 80]))
+    with watching(workload, Record(awaits_ports=True), age) as task:
+        assert "; it listens on 80, 443" in task.status[1]
 
 
 def test_a_revision_that_never_opens_its_published_port_fails_its_trial(workload):
