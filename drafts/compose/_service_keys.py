@@ -23,6 +23,7 @@ _PIECE = re.compile(r"""'([^']*)'|"((?:\\.|[^"\\])*)"|\\(.)|([^\s'"\\;&|<>]+)|(\
 _ESCAPES = {"n": "\n", "t": "\t"}
 _PORT = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
 _CORES = re.compile(r"[0-9]{1,6}(?:\.[0-9]{0,20})?|\.[0-9]{1,20}")
+_SWITCHED_OFF = re.compile(r"[:=]\s*(false|f|0)$", re.IGNORECASE)
 _RESTARTS = {"always": "", "unless-stopped": "", "any": "", "no": "no", "false": "no", "none": "no"}
 _RESTARTS |= {"on-failure": "on-failure"}
 _DATABASE_PORTS = frozenset({1433, 1521, 3306, 5432, 5672, 6379, 9042, 11211, 27017})  # also of caches and queues
@@ -183,7 +184,7 @@ class _Settings:
         if word and word not in _RESTARTS:
             raise part.error(f'"{brief(word, 40)}" is none of no, always, on-failure and unless-stopped')
         if attempts:
-            self._reader.note(part, f"the number of attempts is ignored: {keys.SET_BY_NODE}")
+            self._reader.note(part, f"the number of attempts is ignored: {keys.OWN_RESTARTS}")
         self._set("restart", _RESTARTS.get(word))
 
     def ports(self, part: Part) -> None:
@@ -266,10 +267,11 @@ class _Settings:
             )
 
     def security_opt(self, part: Part) -> None:
-        if not all(self._text(each).startswith("no-new-privileges") for each in part.items()):
+        texts = [self._text(each) for each in part.items()]
+        if not all(text.startswith("no-new-privileges") for text in texts):
             raise part.error(keys.SHARED)
-        if part.content:
-            self._reader.note(part, f"is ignored: {keys.SET_BY_NODE}")
+        if texts and not _SWITCHED_OFF.search(texts[-1]):
+            self._service.settings["no_new_privileges"] = True
 
     def privileged(self, part: Part) -> None:
         if self._reader.truth(part):

@@ -17,6 +17,7 @@ _CONSEQUENCES = {
     "stop_signal": "is stopped with the signal of its image",
     "read_only": "can write to its read-only mounts",
     "hostname": "gets another host name",
+    "no_new_privileges": "runs without no-new-privileges",
 }
 
 

@@ -271,6 +271,7 @@ _PLAIN: Mapping[str, Callable[[Any], object]] = {
     **dict.fromkeys(("name", "user", "working_dir", "hostname"), lambda value: _string(value).strip()),
     **dict.fromkeys(("aliases", "tmpfs", "read_only", "group_add"), _strings),
     "init": _truth,
+    "no_new_privileges": _truth,
     "shm_size": lambda value: bytes_in(_string(value)),
     "stop_grace_period": lambda value: seconds_in(_string(value)),
     "stop_signal": lambda value: signal_in(_string(value)),

@@ -45,6 +45,7 @@ OPTIONS = {
     "command": ("string or list", "arguments for the image's entry point; ${NAME} reads your variable, and seals it"),
     "user": ("string", "who runs the program: USER or USER:GROUP, by name or number"),
     "group_add": ("list of strings", "further groups of that user, by name or number"),
+    "no_new_privileges": ("yes or no", "whether setuid programs, such as sudo, gain no rights"),
     "working_dir": ("string", "the folder in which the program starts"),
     "init": ("yes or no", "whether an init process runs the program, which is process 1 otherwise"),
     "shm_size": ("size", "the size of /dev/shm, as 256m"),

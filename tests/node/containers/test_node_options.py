@@ -55,6 +55,14 @@ def test_a_user_that_the_image_does_not_have_is_an_error_with_the_name(here, lau
     assert "miller" in here.messages(here.wait(launch(options={"user": "miller"}), "error"))["1"]
 
 
+def test_only_a_container_that_asks_for_it_gets_no_new_privileges_also_in_its_commands(here, order, container):
+    look = "echo $(grep NoNewPrivs /proc/self/status)"
+    containers = [container(f"{look}; exec sleep 600", options=each) for each in ({"no_new_privileges": True}, {})]
+    reservation = here.wait(order(containers=containers))
+    assert [here.output(reservation, number) for number in (1, 2)] == ["NoNewPrivs: 1", "NoNewPrivs: 0"]
+    assert here.inside(reservation, 1, look) == "NoNewPrivs: 1"
+
+
 def test_an_init_is_the_first_process_and_reaps_orphans(here, launch):
     reservation = here.wait(launch("(true &); echo $$; exec sleep 600", options={"init": True}))
     assert int(here.output(reservation)) > 1
