@@ -10,14 +10,17 @@ import re
 import ssl
 import sys
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from http import HTTPStatus
+from http.client import HTTPConnection, HTTPResponse
+from io import BytesIO
 from ipaddress import ip_address
 from types import SimpleNamespace
 from typing import Any, NamedTuple, Protocol
 from urllib.error import HTTPError
 from urllib.parse import urlencode, urlsplit
-from urllib.request import HTTPRedirectHandler, HTTPSHandler, ProxyHandler, Request, build_opener
+from urllib.request import HTTPHandler, HTTPRedirectHandler, HTTPSHandler, ProxyHandler, Request, build_opener
+from urllib.response import addinfourl
 
 from .common.root_certificates import find_fallback_file
 
@@ -65,6 +68,58 @@ def _is_public(host: str) -> bool:
     return may_pull_from(host)
 
 
+class _KeptConnections(HTTPSHandler, HTTPHandler):
+    """Keeps one connection to each host. urllib would open one for each request, which takes two more round trips."""
+
+    def __init__(self) -> None:
+        roots = find_fallback_file()
+        super().__init__(context=ssl.create_default_context(cafile=roots) if roots else None)
+        self._connections: dict[tuple[str, str], HTTPConnection] = {}
+
+    def do_open(self, http_class: Any, req: Request, **options: Any) -> Any:  # noqa: ANN401 - as in urllib
+        """Send a request, and return its whole response. ``req.host`` is that of the proxy, if there is one."""
+        url = urlsplit(req.full_url)
+        headers = dict(req.header_items())
+        login = {}
+        has_tunnel = url.scheme == "https" and req.host != url.netloc
+        if has_tunnel and "Proxy-authorization" in headers:
+            login["Proxy-Authorization"] = headers.pop("Proxy-authorization")
+        if (url.scheme, url.netloc) not in self._connections:
+            self._connections[url.scheme, url.netloc] = http_class(req.host, timeout=_TIMEOUT, **options)
+            if has_tunnel:
+                self._connections[url.scheme, url.netloc].set_tunnel(url.netloc, headers=login)
+        connection = self._connections[url.scheme, url.netloc]
+        try:
+            response = _exchange(connection, req, headers)
+            whole: Any = addinfourl(BytesIO(response.read(_MAX_RESPONSE_BYTES)), response.headers, req.full_url)
+        except BaseException:
+            connection.close()
+            raise
+        if not response.isclosed():  # the rest of it is in the way of the next one
+            response.close()
+            connection.close()
+        whole.code = response.status
+        whole.msg = response.reason
+        return whole
+
+    def close(self) -> None:
+        for connection in self._connections.values():
+            connection.close()
+
+
+def _exchange(connection: HTTPConnection, request: Request, headers: Mapping[str, str]) -> HTTPResponse:
+    """Send a request. If the other side has closed a kept connection meanwhile, send it again on a new one."""
+    is_kept = connection.sock is not None
+    try:
+        connection.request(request.get_method(), request.selector, headers=headers)
+        return connection.getresponse()
+    except (ConnectionError, ssl.SSLEOFError):
+        if not is_kept:
+            raise
+    connection.close()
+    return _exchange(connection, request, headers)
+
+
 class Repository(HTTPRedirectHandler):
     """A repository at a registry. It authenticates when it is challenged."""
 
@@ -74,9 +129,12 @@ class Repository(HTTPRedirectHandler):
         self._authorization = ""
         pair = f"{login.username}:{login.password}" if login else ""
         self._basic = pair and f"Basic {base64.b64encode(pair.encode()).decode()}"
-        roots = find_fallback_file()
-        https = HTTPSHandler(context=ssl.create_default_context(cafile=roots) if roots else None)
-        self._opener = build_opener(self, https, ProxyHandler({} if _is_loopback(origin) else None))
+        self._connections = _KeptConnections()
+        self._opener = build_opener(self, self._connections, ProxyHandler({} if _is_loopback(origin) else None))
+
+    def close(self) -> None:
+        """Close its connections."""
+        self._connections.close()
 
     def read(self, path: str) -> Any:  # noqa: ANN401 - plain data
         """Return a JSON document."""
@@ -114,15 +172,14 @@ class Repository(HTTPRedirectHandler):
         if authorization:
             request.add_unredirected_header("Authorization", authorization)
         try:
-            with self._opener.open(request, timeout=_TIMEOUT) as response:
-                return _Response(response.read(_MAX_RESPONSE_BYTES), response.headers.get("Docker-Content-Digest", ""))
+            with self._opener.open(request) as response:
+                return _Response(response.read(), response.headers.get("Docker-Content-Digest", ""))
         except HTTPError as error:
             error.close()
             raise
 
     def redirect_request(self, req: Request, fp: Any, code: int, msg: str, headers: Any, newurl: str) -> Request | None:  # noqa: ANN401
         """Follow a redirect, as to the storage of a registry."""
-        fp.close()
         return super().redirect_request(req, fp, code, msg, headers, self._checked(newurl))
 
     def _checked(self, url: str) -> str:
@@ -137,7 +194,8 @@ class Repository(HTTPRedirectHandler):
 
 def _print_digest() -> None:
     origin, name, login, tag = json.load(sys.stdin, object_hook=lambda fields: SimpleNamespace(**fields))
-    sys.stdout.write(Repository(origin, name, login).resolve(tag))
+    with closing(Repository(origin, name, login)) as repository:
+        sys.stdout.write(repository.resolve(tag))
 
 
 if __name__ == "__main__":

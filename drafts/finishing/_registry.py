@@ -4,7 +4,7 @@ import posixpath
 import re
 import socket
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from http import HTTPStatus
 from http.client import HTTPException
 from threading import Thread
@@ -14,6 +14,7 @@ from urllib.error import HTTPError
 from urllib.parse import urlsplit
 from urllib.request import getproxies
 
+from ...common.platforms import name_platform
 from ...image_registry import Repository, api_origin
 from ...rules import IMAGE_NAME, RegistryLogin, registry_of
 from ..inputs._site_syntax import tcp_ports_in
@@ -23,7 +24,7 @@ Value = TypeVar("Value")
 
 # Seconds, for all registries together.
 DNS_TIMEOUT = 1.0
-RESPONSE_TIMEOUT = 5.0
+RESPONSE_TIMEOUT = 10.0
 
 
 class Question(NamedTuple):
@@ -38,7 +39,7 @@ class Answer(NamedTuple):
     """A registry's answer. Most registries also say ``denied`` for a repository that does not exist."""
 
     outcome: Literal["found", "missing", "denied"]
-    architectures: frozenset[str] = frozenset()  # for Linux; empty if they are not known
+    platforms: frozenset[str] = frozenset()  # for Linux; empty if they are not known
     ports: tuple[int, ...] = ()  # the TCP ports that it exposes, if the question asks for them
     folders: tuple[str, ...] | None = None  # likewise its ``VOLUME`` folders
     parts: frozenset[str] = frozenset()  # the digests in its manifest: of each architecture, or of its settings
@@ -81,28 +82,40 @@ def _answer(question: Question) -> Answer:
     if name is None:
         raise ValueError(question.image)
     tag, _, digest = name["version"].partition("@")
-    repository = Repository(_origin(question), name["path"], question.login)
+    with closing(Repository(_origin(question), name["path"], question.login)) as repository:
+        return _look_up(repository, digest or tag.removeprefix(":") or "latest", with_config=question.with_config)
+
+
+def _look_up(repository: Repository, version: str, *, with_config: bool) -> Answer:
     try:
-        manifest = repository.read(f"manifests/{digest or tag.removeprefix(':') or 'latest'}")
+        manifest = repository.read(f"manifests/{version}")
     except HTTPError as error:
         if error.code in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
             return Answer("denied")
         if error.code == HTTPStatus.NOT_FOUND:
             return Answer("missing")
         raise
-    platforms = [each.get("platform", {}) for each in manifest.get("manifests", ())]
-    if "config" in manifest:
-        with suppress(OSError, HTTPException, ValueError):
-            platforms = [repository.read(f"blobs/{manifest['config']['digest']}")]
-    found = (each.get("architecture") for each in platforms if each.get("os") == "linux")
-    architectures = frozenset(each for each in found if re.fullmatch(r"[a-z0-9_]{1,20}", each or ""))
+    platforms = _read_platforms(repository, manifest)
     entries = manifest.get("manifests") or [manifest.get("config", {})]
     parts = frozenset(entry["digest"] for entry in entries if "digest" in entry)
-    if not question.with_config:
-        return Answer("found", architectures, parts=parts)
+    if not with_config:
+        return Answer("found", platforms, parts=parts)
     config = _read_config(repository, manifest)
     folders = tuple(posixpath.normpath(f"/{path.lstrip('/')}") for path in config.get("Volumes") or ())
-    return Answer("found", architectures, tcp_ports_in(config.get("ExposedPorts") or ()), folders, parts)
+    return Answer("found", platforms, tcp_ports_in(config.get("ExposedPorts") or ()), folders, parts)
+
+
+def _read_platforms(repository: Repository, manifest: Mapping[str, Any]) -> frozenset[str]:
+    """Return the platforms for Linux that an index lists, or else the architecture in the settings of the image."""
+    entries = [each.get("platform", {}) for each in manifest.get("manifests", ())]
+    if "config" in manifest:
+        with suppress(OSError, HTTPException, ValueError):
+            entries = [repository.read(f"blobs/{manifest['config']['digest']}") | {"variant": ""}]
+    return frozenset(
+        name_platform(entry["architecture"], entry.get("variant") or "")
+        for entry in entries
+        if entry.get("os") == "linux" and re.fullmatch(r"[a-z0-9_]{1,20}", entry.get("architecture") or "")
+    )
 
 
 def _read_config(repository: Repository, manifest: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -6,7 +6,6 @@ containers, and only customers who can pull a private image can run it.
 
 import json
 import logging
-import platform
 import re
 import threading
 import time
@@ -19,6 +18,7 @@ from typing import Annotated, Any, TypedDict
 
 import msgspec
 
+from ...common.platforms import ARCHITECTURE, list_platforms
 from ...rules import Healthcheck, RegistryLogin, parse_pull
 from ...rules.hosting._uploads import is_uploaded, read_image_digest
 from ..system._podman import Podman, PodmanHangs
@@ -34,13 +34,9 @@ from ._registries import NO_SPACE, PULL_TIMEOUT, NotServed, Pulled, Registries, 
 
 logger = logging.getLogger(__name__)
 
-ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}.get(platform.machine(), platform.machine())
-"""The CPU architecture of this machine, as OCI images name it."""
-
 _PULLING = "pulling the image {}"
 _SCHEME = "docker://"
 _LOCAL = "localhost/"
-_ALSO_RUNS = {"amd64": "386", "arm64": "arm"}
 _DURATIONS = {
     "interval": "Interval",
     "timeout": "Timeout",
@@ -273,7 +269,8 @@ class Images:
             found = self._podman.inspect("image", pulled.image_id)
             if found is None:
                 return None
-            if found["Architecture"] not in ("", ARCHITECTURE, _ALSO_RUNS.get(ARCHITECTURE)):
+            is_vouched_for = record.image is not None or self._storage.has_index(found["Id"])
+            if not is_vouched_for and found["Architecture"] not in ("", *list_platforms(ARCHITECTURE, ())):
                 raise RuntimeError(f"it is made for {found['Architecture']}, but this node has {ARCHITECTURE}")
             if unsafe := [each for each in found.get("Annotations") or () if each.startswith(_UNSAFE_ANNOTATIONS)]:
                 raise RuntimeError(f"its annotation {unsafe[0]} asks for privileges on the node")

@@ -22,6 +22,7 @@ from urllib.parse import urlsplit
 import msgspec
 
 from ... import image_registry
+from ...common.platforms import ARCHITECTURE, list_platforms, read_levels
 from ...rules import IMAGE_NAME, RegistryLogin, may_pull_from, registry_of
 from ..network._lan import Lan, resolve
 from ..system._podman import QUERY_TIMEOUT
@@ -40,14 +41,20 @@ _FIRST_GID = 2**30 - 2**24  # of pulls; below those of customers
 _GIDS = 2**24
 _PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
 _DISK_FULL = "no space left"
+_REFUSALS = ("registry 401", "registry 403", "403 forbidden")  # of a token service
+_NO_PLATFORM = "no image found in"
 _CAUSES = {
-    ("toomanyrequests", "429 too many"): "the registry allows no more pulls for now; give a registry_login, or wait",
+    (
+        "toomanyrequests",
+        "too many requests",
+    ): "the registry allows no more pulls for now; give a registry_login, or wait",
     ("manifest unknown", "name unknown", "not found", "statuscode: 404"): "the registry has no such image or tag",
-    ("unauthorized", "denied", "authentication required", "username/password", "statuscode: 40"): (
+    ("unauthorized", "denied", "authentication required", "username/password", "statuscode: 40", *_REFUSALS): (
         "the registry has no such image, or it is private and needs the right registry_login"
     ),
-    ("no image found in",): "it is not made for the processor of this node",
+    (_NO_PLATFORM,): "it is not made for the processor of this node",
     (_DISK_FULL,): NO_SPACE,
+    ("registry 50", "http status: 50", "statuscode: 50"): "the registry is out of order; the node goes on trying",
     ("no such host",): "the name of its registry does not exist",
 }
 """Messages for customers, by substrings of podman's error."""
@@ -117,9 +124,7 @@ class Registries:
             if unchanged := self._find_unchanged(name, login, run_filtered):
                 return unchanged
             try:
-                with closing(Terminal(meter.read_line)) as terminal:
-                    pull = ("podman", "pull", "--", f"docker://{name}")
-                    return Pulled(run_filtered(*pull, timeout=PULL_TIMEOUT, terminal=terminal).split()[-1])
+                return Pulled(_pull_first_platform(name, run_filtered, meter))
             except RuntimeError as error:
                 raise self._reword(error, registry, lan) from error
 
@@ -193,6 +198,26 @@ class Registries:
         location = str(self._settings.get(registry, {}).get("Location") or registry).partition("/")[0]
         entry = {"auth": base64.b64encode(f"{login.username}:{login.password}".encode()).decode()}
         return json.dumps({"auths": dict.fromkeys((registry, location), entry)})
+
+
+def _pull_first_platform(name: str, run_filtered: Callable[..., str], meter: PullMeter) -> str:
+    """Pull an image, and return its id. By itself, podman looks only for the first of the node's platforms."""
+
+    def pull(*options: str) -> str:
+        with closing(Terminal(meter.read_line)) as terminal:
+            argv = ("podman", "pull", *options, "--", f"docker://{name}")
+            return run_filtered(*argv, timeout=PULL_TIMEOUT, terminal=terminal).split()[-1]
+
+    _, *fallbacks = list_platforms(ARCHITECTURE, read_levels())
+    options: tuple[str, ...] = ()
+    for platform in fallbacks:
+        try:
+            return pull(*options)
+        except RuntimeError as error:
+            if _NO_PLATFORM not in str(error):
+                raise
+        options = ("--platform", f"linux/{platform}")
+    return pull(*options)
 
 
 @contextmanager

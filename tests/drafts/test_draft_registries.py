@@ -28,6 +28,7 @@ DOCUMENTS = {
     "/v2/public/manifests/1": index("arm64", "amd64"),
     "/v2/public/manifests/arm": index("arm64"),
     "/v2/public/manifests/single": {"config": {"digest": "sha256:1"}},
+    "/v2/public/manifests/v2": {"manifests": [{"platform": {"os": "linux", "architecture": "amd64", "variant": "v2"}}]},
     "/v2/public/manifests/odd": {"manifests": 7},
     "/v2/private/manifests/1": index("amd64"),
     "/v2/public/manifests/web": {
@@ -40,8 +41,12 @@ DOCUMENTS = {
 class Registry(BaseHTTPRequestHandler):
     """Gives tokens as Docker Hub does, or asks for the password itself. Strangers see only the repository public."""
 
+    protocol_version = "HTTP/1.1"
+
     def do_GET(self):
         given, server = self.headers.get("Authorization", ""), self.server
+        server.clients.add(self.client_address)
+        self.close_connection = server.hangs_up
         server.asked.append((self.path, given))
         is_known = given in ("Bearer alice", BASIC)
         if self.path.startswith("/token"):
@@ -56,11 +61,13 @@ class Registry(BaseHTTPRequestHandler):
             self.answer(200 if self.path in DOCUMENTS else 404, DOCUMENTS.get(self.path))
 
     def answer(self, status, document, **headers):
+        body = json.dumps(document).encode()
         self.send_response(status)
+        self.send_header("Content-Length", str(len(body)))
         for name, value in headers.items():
             self.send_header(name, value)
         self.end_headers()
-        self.wfile.write(json.dumps(document).encode())
+        self.wfile.write(body)
 
     def log_message(self, *_):
         pass
@@ -76,6 +83,7 @@ def grid(shared):
 def registry(grid):
     with ThreadingHTTPServer(("127.0.0.1", 0), Registry) as server:
         server.host, server.asked = f"127.0.0.1:{server.server_port}", []
+        server.clients, server.hangs_up = set(), False
         server.challenge = f'Bearer realm="http://{server.host}/token",service="mock"'
         grid.add_node(NODE, "north", architecture="amd64", registries=["127.0.0.1"])
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
@@ -159,6 +167,21 @@ def test_an_image_for_another_processor_is_refused(grid, registry, tag, made_for
     (problem,) = grid.problems_of(container_with("", f"{registry.host}/public:{tag}"), asks_registries=True)
     assert (problem.line, f"only for {made_for}, but node north has amd64" in problem.message) == (4, True)
     assert dict(registry.asked).get("/storage", "") == "", "a token does not follow a redirect"
+
+
+def test_an_image_for_a_level_of_amd64_needs_a_node_that_offers_it(grid, tried):
+    with pytest.raises(InputError, match="only for amd64/v2, but node north has amd64"):
+        tried("public:v2")
+    grid.add_node(NODE, "north", architecture="amd64", registries=["127.0.0.1"], features=["options", "amd64/v2"])
+    assert tried("public:v2").remarks == []
+
+
+@pytest.mark.parametrize(("hangs_up", "connections"), [(False, 1), (True, 5)])
+def test_a_look_up_keeps_its_connection_for_as_long_as_the_registry_does(tried, registry, hangs_up, connections):
+    registry.hangs_up = hangs_up
+    with pytest.raises(InputError, match="only for riscv64"):
+        tried("public:single")
+    assert (len(registry.asked), len(registry.clients)) == (5, connections)
 
 
 def test_a_registry_cannot_send_the_login_elsewhere_on_this_computer(tried, registry):

@@ -133,6 +133,45 @@ def test_an_image_for_several_processors_has_the_digest_of_their_list_each_time(
     assert [here.report(each)["image_digest"] for each in reservations] == [digest, digest]
 
 
+def test_the_index_of_an_image_decides_whether_it_is_for_this_processor(here, start):
+    mislabelled = replace(site("mislabelled"), architecture="s390x", listed_as=ARCHITECTURE)
+    here.registry.push_for_platforms("example/mislabelled:1", mislabelled)
+    here.wait(start("docker://docker.io/example/mislabelled:1"))
+    assert page(here) == "mislabelled"
+
+
+@pytest.mark.long
+@pytest.mark.skipif(ARCHITECTURE != "amd64", reason="only amd64 has these platforms")
+def test_a_node_takes_the_best_platform_of_an_index_that_its_processor_has(here, start):
+    indexes = [("386", "amd64/v2", "amd64/v9"), ("amd64/v2", "amd64"), ("s390x", "386")]
+    for number, platforms in enumerate(indexes):
+        images = [replace(site(platform), listed_as=platform) for platform in platforms]
+        here.registry.push_for_platforms(f"example/levels{number}:1", *images)
+    here.wait(start(*(f"docker://docker.io/example/levels{number}:1" for number in range(3))))
+    assert [page(here, number) for number in (2, 3, 4)] == ["amd64/v2", "amd64", "386"]
+    here.registry.push_for_platforms("example/future:1", replace(site(""), listed_as="amd64/v9"))
+    refused = here.wait(start("docker://docker.io/example/future:1"), "error")
+    assert here.messages(refused)["1"].endswith("it is not made for the processor of this node")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("user", "named"), [("584792", "user 584792"), ("1000:584792", "group 584792")])
+def test_an_image_whose_user_has_too_high_an_id_says_so_and_runs_as_another_user(here, launch, user, named):
+    own = entry("mine", uid=584792, gid=584792, mode=0o644)
+    image = here.registry.push("example/high:1", busybox({"/srv/index.html": own}, User=user))
+    message = here.messages(here.wait(launch(flist=image), "error"))["1"]
+    assert message.startswith(f"its {named} cannot exist, as ids end at 65535; give it another one"), message
+    here.wait(launch(flist=image, options={"user": "1000:1000"}))
+    assert page(here, 3) == "mine"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("status", "cause"), [(403, "is private"), (429, "no more pulls"), (503, "is out of order")])
+def test_the_refusal_of_a_token_service_is_told_in_plain_words(here, faulty, start, monkeypatch, status, cause):
+    monkeypatch.setattr(faulty, "token_status", status)
+    assert cause in here.messages(here.wait(start(faulty.image), "error"))["1"]
+
+
 @pytest.mark.long
 def test_an_image_that_the_node_has_costs_no_pull(here, start):
     image = here.registry.push("example/popular:1", site("popular"))

@@ -76,6 +76,7 @@ class Image:
     settings: dict
     architecture: str = ARCHITECTURE
     media_type: str = MANIFEST
+    listed_as: str = ""  # in an index, as amd64/v2; by default its architecture
 
     def but(self, files=None, **settings):
         """The image with more files, as for `layer`, and other settings."""

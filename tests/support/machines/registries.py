@@ -71,7 +71,9 @@ class Registry:
         for image in images:
             self.push(f"{repository}:{image.architecture}", image)
             entry = {"mediaType": image.media_type, "size": len(image.manifest), "digest": image.digest}
-            entries.append({**entry, "platform": {"architecture": image.architecture, "os": "linux"}})
+            words = (image.listed_as or image.architecture).split("/")
+            platform = dict(zip(("architecture", "variant"), words, strict=False))
+            entries.append({**entry, "platform": {**platform, "os": "linux"}})
         kind = "application/vnd.docker.distribution.manifest.list.v2+json"
         listing = json.dumps({"schemaVersion": 2, "mediaType": kind, "manifests": entries}).encode()
         assert self._ask("PUT", f"/v2/{repository}/manifests/{tag}", listing, kind).status == 201
@@ -103,6 +105,7 @@ class FaultyRegistry(ThreadingHTTPServer):
         is_open: downloads wait until this event is set.
         is_flowing: downloads of more than 2 MiB stall in the middle until this event is set.
         broken: how many downloads break in the middle from now on.
+        token_status: if it is set, it asks for a token, and its token service answers with that.
         asked: the paths that were asked for.
     """
 
@@ -114,6 +117,7 @@ class FaultyRegistry(ThreadingHTTPServer):
         self.contents = {"/v2/": b"{}", **manifests, **blobs}
         self.image = f"docker://{host.address}:{PORT}/site:1"
         self.is_open, self.broken, self.asked = threading.Event(), 0, []
+        self.token_status = 0
         self.is_open.set()
         self.is_flowing = threading.Event()
         self.is_flowing.set()
@@ -135,6 +139,11 @@ class _Download(BaseHTTPRequestHandler):
     def do_GET(self):
         registry = self.server
         registry.asked.append(self.path)
+        if registry.token_status:
+            self.send_response(registry.token_status if self.path.startswith("/token") else 401)
+            self.send_header("WWW-Authenticate", f'Bearer realm="http://{self.headers["Host"]}/token"')
+            self.end_headers()
+            return
         if (content := registry.contents.get(self.path)) is None:
             self.send_error(404)
             return
