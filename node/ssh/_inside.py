@@ -16,7 +16,7 @@ from ...rules import unseal_options
 from ..backups._apps import Apps
 from ..containers._arguments import build_argv, normal_path, read_only_mounts
 from ..containers._commands import pidfd_of
-from ..containers._idle import start_idle
+from ..containers._idle import OneOff, start_idle
 from ..containers._lifecycle import ContainerLifecycle
 from ..containers._volume_anonymous import is_populated, path_of
 from ..network._networks import NetworkManager
@@ -114,13 +114,15 @@ class Inside:
         return task, bool(restart and restart.new is task)
 
     @contextmanager
-    def holding(self, find_task: Callable[[], Task], wait: Callable[[float], object]) -> Iterator[Task]:
+    def holding(
+        self, find_task: Callable[[], Task], wait: Callable[[float], object], one_off: OneOff | None = None
+    ) -> Iterator[Task]:
         """Stop a container's program, and yield the task of its idle container. Afterwards, it starts as usual.
 
         A revision or a deletion ends the hold. ``wait`` sleeps, and can raise to give up.
         """
         released = threading.Event()
-        work = partial(self._hold, released)
+        work = partial(self._hold, released, one_off)
         task = find_task()
         name = task.workload.name
         if not (task.workload.load_record() or Record()).is_prepared:
@@ -178,8 +180,8 @@ class Inside:
         self._news.set()
         return restart
 
-    def _hold(self, released: threading.Event, task: Task) -> None:
-        task.pid = start_idle(self._lifecycle, task)
+    def _hold(self, released: threading.Event, one_off: OneOff | None, task: Task) -> None:
+        task.pid = start_idle(self._lifecycle, task, one_off)
         task.set("pending", "it is held for a command of its customer", "held")
         task.wait_until(released.is_set)
         task.pid = 0

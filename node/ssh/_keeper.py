@@ -20,11 +20,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 NOT_FROZEN = 125  # the exit status if the container cannot be paused
+GRACE_PERIOD = 3.0  # seconds from SIGHUP to SIGKILL
 
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _CLONE_NEWUSER = 0x10000000
 _PR_SET_CHILD_SUBREAPER = 36
-_GRACE_PERIOD = 3.0  # seconds
 _KILL_TIMEOUT = 10.0  # seconds
 _POLL_INTERVAL = 0.1  # seconds
 _THAW_ATTEMPTS = 3
@@ -114,9 +114,9 @@ def _hang_up(child: subprocess.Popen[bytes]) -> None:
         left = {pid for pid, session in inside.items() if session in sessions}
         if has_ended and not left:
             return
-        for pid in left if age > _GRACE_PERIOD else left - signalled:
+        for pid in left if age > GRACE_PERIOD else left - signalled:
             with suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL if age > _GRACE_PERIOD else signal.SIGHUP)
+                os.kill(pid, signal.SIGKILL if age > GRACE_PERIOD else signal.SIGHUP)
         signalled |= left
         time.sleep(_POLL_INTERVAL)
 

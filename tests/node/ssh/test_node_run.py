@@ -1,11 +1,13 @@
 """`run` before the first start of an app, at a real node."""
 
 import json
+import os
 import shlex
+import subprocess
 
 import pytest
-from support.machines.forks import type_command
-from support.waiting import TIMEOUT
+from support.machines.forks import COMMAND, type_command
+from support.waiting import TIMEOUT, until
 
 pytestmark = pytest.mark.node
 
@@ -24,6 +26,10 @@ class Customer:
         assert found == status, printed
         return printed
 
+    def start(self, *argv, **streams):
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        return self.here.laptop.start(*COMMAND, "run", "--key", "./alice.seed", *argv, **pipes | streams)
+
 
 @pytest.fixture(scope="module")
 def alice(shared_grid):
@@ -38,6 +44,7 @@ def alice(shared_grid):
     image = here.container(here.nodes[0])["flist"].removeprefix("docker://")
     server = {"image": image, "entrypoint": ["sh", "-c"], "command": [SERVER], "mem_limit": "64m", "cpus": 0.1}
     server |= {"volumes": ["data:/data", "./files:/files", "./seed:/seed"], "stop_grace_period": "1s"}
+    server["environment"] = {"A": "file", "B": "file"}
     project = {"name": "chat", "services": {"server": server}, "volumes": {"data": {}}}
     (home / "compose.yaml").write_text(json.dumps(project))
     customer = Customer(here)
@@ -51,3 +58,36 @@ def test_a_command_writes_the_files_that_an_app_needs_for_its_first_start(alice)
     alice.type(f"start --yes --timeout {TIMEOUT}")
     assert alice.type("exec server cat /data/key /files/settings").split() == ["secret", "choir"]
     alice.type(f"stop --yes --timeout {TIMEOUT}")
+
+
+def test_a_command_in_a_stopped_service_is_process_1_with_its_own_streams_and_settings(alice):
+    script = "echo $$ $(id -u) $PWD $A $B >&2; cat; exit 7"
+    data = os.urandom(2**22)
+    with alice.start("-u", "baker", "-w", "/etc", "-e", "B=typed", "server", script) as process:
+        out, err = process.communicate(data, 2 * TIMEOUT)
+    assert (err, process.returncode, out == data) == (b"1 1000 /etc file typed\n", 7, True)
+    assert "typed" not in alice.type("logs server")
+
+
+@pytest.mark.long
+def test_a_missing_program_has_the_exit_status_of_a_shell_and_fails_no_service(alice):
+    assert "nothing" in alice.type("run --entrypoint nothing server", 127)
+    until(lambda: json.loads(alice.type("ps --json"))["services"][0]["state"] == "stopped", "the end of the hold")
+
+
+@pytest.mark.long
+def test_such_a_command_gets_a_terminal(alice):
+    ours, theirs = os.openpty()
+    with os.fdopen(ours, "rb", buffering=0) as screen, os.fdopen(theirs, "rb", buffering=0) as terminal:
+        with alice.start("server", "test -t 0 && echo terminal of $$", stdin=terminal, stdout=terminal) as process:
+            assert process.wait(2 * TIMEOUT) == 0
+        assert b"terminal of 1" in screen.read(1000)
+
+
+@pytest.mark.long
+def test_such_a_command_is_told_when_its_customer_leaves(alice):
+    with alice.start("server", "trap 'echo hung up > /data/end; exit' HUP; echo begun; sleep 999 & wait") as process:
+        assert process.stdout.readline() == b"begun\n"
+        process.kill()
+    look = ["run", "--key", "./alice.seed", "server", "cat /data/end"]
+    until(lambda: type_command(alice.here.laptop, look, TIMEOUT) == (0, "hung up\n"), "the end of the command")
