@@ -55,6 +55,7 @@ class _Record(msgspec.Struct, omit_defaults=True):
     brought: dict[
         str, dict[str, str]
     ] = {}  # the same by service, so that an earlier version can restart and undo nothing
+    removed: set[str] = set()  # those of them that she has removed, and that stay as the program has changed them
     versions: list[str] = []  # those of all services that have been here; one that comes again is a rollback
     conflicts: list[Conflict] = []
     steps: list[_Step] = []  # what is decided, and may not be done
@@ -173,7 +174,7 @@ class Filling:
 
     def save(self) -> None:
         """Write the record, after all that was written to the volume before."""
-        text = msgspec.json.encode(self._record)
+        text = msgspec.json.encode(self._record, order="deterministic")
         if text == self._saved:
             return
         self.make_record_folder()
@@ -187,6 +188,8 @@ class Filling:
         """Add the step for a file that she has added, changed or removed, if it needs one."""
         base = self._record.placed.get(path, _ABSENT)
         wanted = digest_file(file) if file else _ABSENT
+        was_removed = path in self._record.removed
+        self._record.removed.discard(path)
         if wanted == base or self._is_stray_log(path, file):
             return
         is_written = has_data(self.tree, path) and not any(has_digest(self.tree, path, each) for each in (base, wanted))
@@ -196,10 +199,11 @@ class Filling:
             return
         source = self._take_back(path, wanted)
         if is_written and not (file or source):
+            self._record.removed.add(path)
             return
         if file and not source:
             source = self._stage(path, io.BytesIO(file.content), self._choose_mode(path, file))
-        aside = self.choose_aside(path, "edit", base) if is_written else ""
+        aside = self.choose_aside(path, "edit", _ABSENT if was_removed else base) if is_written else ""
         self._record.steps.append(_Step(path, source, aside, base))
         self._set_placed(path, wanted)
 

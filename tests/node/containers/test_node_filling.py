@@ -1,0 +1,162 @@
+"""The rules by which her files enter a volume hold for any history, also if the node dies at any rename."""
+
+import os
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from workloadmanager.node.filling._filling import Filling
+from workloadmanager.rules import File
+from workloadmanager.rules.hosting._data_layout import RECORD_FOLDER
+
+PATHS = st.sampled_from(["a", "b", "conf/c"])
+DATABASE = b"SQLite format 3\0"
+
+
+class Crash(BaseException):
+    """The end of the agent, which no handler sees."""
+
+
+class Volume:
+    """A folder in memory, where a sync takes no time."""
+
+    def __init__(self, root):
+        self.root = Path(root)
+
+    def merge(self, version, files, service="web"):
+        filling = Filling(self.root, service, version, os.getuid())
+        filling.merge({path: File(content) for path, content in files.items()})
+        return filling.list_conflicts()
+
+    def write(self, path, content):
+        file = self.root / path
+        file.parent.mkdir(exist_ok=True)
+        file.unlink(missing_ok=True)
+        if content is not None:
+            file.write_bytes(content)
+
+    def read(self):
+        files = (file for file in self.root.rglob("*") if file.is_file() and RECORD_FOLDER not in file.parts)
+        return {str(file.relative_to(self.root)): file.read_bytes() for file in files}
+
+    def read_aside(self):
+        return {file.read_bytes() for file in self.root.glob(f"{RECORD_FOLDER}/*/**/*") if file.is_file()}
+
+
+@contextmanager
+def new_volume():
+    if not hasattr(os, "O_PATH"):
+        pytest.skip("nodes run on Linux")
+    with TemporaryDirectory(dir="/dev/shm") as root:
+        yield Volume(root)
+
+
+@pytest.fixture
+def volume():
+    with new_volume() as made:
+        yield made
+
+
+@contextmanager
+def crashing_after(renames):
+    allowed = iter(range(renames))
+    rename = os.rename
+
+    def rename_or_crash(*arguments, **options):
+        if next(allowed, None) is None:
+            raise Crash
+        rename(*arguments, **options)
+
+    with pytest.MonkeyPatch.context() as patch, suppress(Crash):
+        patch.setattr(os, "rename", rename_or_crash)
+        yield
+
+
+@settings(max_examples=40, deadline=None)
+@given(
+    st.lists(
+        st.tuples(st.dictionaries(PATHS, st.booleans()), st.dictionaries(PATHS, st.booleans()), st.integers(0, 6)),
+        max_size=4,
+    )
+)
+def test_each_file_is_as_the_table_says_and_a_rollback_undoes_the_last_update(rounds):
+    """In each round, the program and then she write or delete some files, and the update crashes once."""
+    with new_volume() as volume:
+        hers = {"a": b"hers"}
+        volume.merge("first", hers)
+        earlier = ("first", hers, volume.read())
+        for number, (writes, edits, renames) in enumerate(rounds):
+            for path, exists in writes.items():
+                volume.write(path, f"program {number} {path}".encode() if exists else None)
+            before = volume.read()
+            earlier = (str(number - 1) if number else "first", hers, before)
+            changed = {path: f"hers {number}".encode() for path, exists in edits.items() if exists}
+            removed = {path for path, exists in edits.items() if not exists and before.get(path) == hers.get(path)}
+            hers = {path: content for path, content in hers.items() if path not in edits} | changed
+            with crashing_after(renames):
+                volume.merge(str(number), hers)
+            volume.merge(str(number), hers)
+
+            assert volume.read() == {path: before[path] for path in before.keys() - removed} | changed
+            replaced = {before[path] for path in changed if before.get(path, b"").startswith(b"program")}
+            assert replaced <= volume.read_aside()
+        version, files, before = earlier
+        volume.merge(version, files)
+        assert before.items() <= volume.read().items()
+
+
+def test_an_edit_that_only_looks_like_a_rollback_brings_nothing_back(volume):
+    volume.write("flows", b"old flows")
+    volume.merge("1", {})
+    volume.merge("2", {"flows": b"for tests"})
+    volume.write("flows", b"new flows")
+    volume.merge("3", {})
+    assert volume.read() == {"flows": b"new flows"}
+
+
+def test_a_service_that_restarts_in_its_earlier_version_undoes_nothing(volume):
+    for service in ("web", "worker"):
+        volume.merge(f"{service} 1", {"a": b"1"}, service)
+    volume.merge("web 2", {"a": b"2"})
+    volume.merge("worker 1", {"a": b"1"}, "worker")
+    assert volume.read() == {"a": b"2"}
+
+
+def test_her_log_arrives_only_with_her_database_and_is_never_taken_from_it(volume):
+    volume.merge("1", {"app.db": DATABASE + b"1", "app.db-wal": b"rows 1"})
+    before = volume.read()
+    assert len(before) == 2
+    (conflict,) = volume.merge("2", {"app.db": DATABASE + b"2", "app.db-wal": b"rows 2"})
+    volume.merge("3", {"app.db": DATABASE + b"3"})
+    assert (volume.read(), conflict.cause) == (before, "database")
+
+
+def test_a_file_can_become_a_folder_and_a_folder_a_file(volume):
+    volume.merge("1", {"conf": b"1"})
+    volume.merge("2", {"conf/a": b"2"})
+    volume.write("conf/made", b"program")
+    volume.merge("3", {"conf": b"3"})
+    assert (volume.read(), volume.read_aside()) == ({"conf": b"3"}, {b"program"})
+
+
+def test_a_file_that_cannot_be_written_fails_its_version_and_not_the_earlier_one(volume):
+    volume.merge("1", {"a": b"1"})
+    volume.write("conf", b"program")
+    with pytest.raises(RuntimeError, match="your file conf/b cannot be written"):
+        volume.merge("2", {"a": b"2", "conf/b": b"2"})
+    volume.merge("1", {"a": b"1"})
+    assert volume.read() == {"a": b"1", "conf": b"program"}
+
+
+@pytest.mark.parametrize("record", [b"{", b'{"steps": [{"path": "../victim", "source": "", "aside": "", "base": ""}]}'])
+def test_a_record_that_its_tenant_has_written_changes_nothing_outside_of_the_volume(volume, record):
+    volume.write("victim", b"of the node")
+    volume.write("disk/a", None)
+    inner = Volume(volume.root / "disk")
+    inner.write(f"{RECORD_FOLDER}/record.json", record)
+    inner.merge("1", {"a": b"1"})
+    assert volume.read() == {"victim": b"of the node", "disk/a": b"1"}

@@ -1,0 +1,283 @@
+"""Her files and a program's meet in the volume of a mounted folder: on a real node, and after one of 0.21.0."""
+
+import json
+import shlex
+import sqlite3
+from contextlib import closing, suppress
+
+import pytest
+from support.machines.forks import COMMAND
+from support.machines.images import USERS, busybox
+from support.machines.real_node import pool_of
+from support.machines.releases import command_of_release
+from support.waiting import until
+
+from workloadmanager import apps, drafts
+
+pytestmark = pytest.mark.node
+
+RELEASE = "16fa12a0"
+RECORD = ".workloadmanager-files"
+SLEEP = {"command": "sleep 9999", "init": True}
+FAILS = {"command": ["sh", "-c", "echo trial >> /data/made; exit 1"]}
+POOL = pool_of("1GiB")
+
+
+class App:
+    """The project of Alice, with the folder ``data``. One of its images has a sample there, and one a ``VOLUME``."""
+
+    def __init__(self, grid, released=None, sizes=POOL):
+        self.grid = grid
+        manager = grid.world.manager
+        manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
+        self.node = grid.add_node("--trial-time", "1", sizes=sizes)
+        if released:
+            self.node.program = command_of_release(RELEASE, released)
+            grid.laptop.environment["PYTHONPATH"] = str(released)  # her commands are those of the release, too
+        self.node.start_agent()
+        grid.registry.push("example/sample:1", busybox({"/data/sample": "image", "/etc/passwd": USERS}))
+        grid.registry.push("example/volume:1", busybox({"/data/sample": "image"}, Volumes={"/data": {}}))
+        grid.wait_for_offers()
+        grid.give_laptop_to_alice()
+        self.services = {}
+
+    def put(self, **texts):
+        """Write her files. Two underscores in a name are a slash, and None removes a file."""
+        for name, text in texts.items():
+            file = self.grid.laptop.home / "data" / name.replace("__", "/")
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.unlink(missing_ok=True)
+            if text is not None:
+                file.write_text(f"{text}\n")
+
+    def write(self, **services):
+        """Change some services in her file."""
+        for name, fields in services.items():
+            usual = {"image": "example/sample:1", "volumes": ["./data:/data"], **SLEEP}
+            self.services[name] = self.services.get(name, usual) | fields
+        (self.grid.laptop.home / "compose.yaml").write_text(json.dumps({"name": "shop", "services": self.services}))
+
+    def up(self, status=0, **services):
+        self.write(**services)
+        return self.type("up --yes", status)
+
+    def type(self, line, status=0):
+        return " ".join(self.grid.type_as_alice(line, status).split())
+
+    def inside(self, script, service="web"):
+        return self.type(f"exec shop/{service} -- sh -c {shlex.quote(script)}")
+
+    def read(self, service="web"):
+        """The words of each file that a service sees in its folder."""
+        script = "cd /data; for file in $(find . -type f ! -path './many/*'); do echo $file $(cat $file)';'; done"
+        entries = (entry.split() for entry in self.inside(script, service).split(";") if entry)
+        return {path.removeprefix("./"): " ".join(words) for path, *words in entries}
+
+    def upgrade(self):
+        del self.grid.laptop.environment["PYTHONPATH"]
+        self.node.program = COMMAND
+        self.node.restart_agent()
+        until(lambda: self.grid.world.manager.nodes_find(features=["filled"]).nodes, "the new offer")
+
+    def has_on_a_volume(self, pattern):
+        with suppress(OSError):
+            return any(self.node.path(self.node.folder).glob(f"workloads/*/disk/{pattern}"))
+        return False
+
+
+def test_her_edits_and_those_of_the_program_meet_by_the_rules_and_a_rollback_undoes_hers(grid):
+    app = App(grid(0))
+    app.put(edited=1, both=1, left=1, deleted=1, removed=1, conf__kept=1)
+    server = {"command": "httpd -f -p 80 -h /data", "volumes": ["./data:/data:ro"]}
+    app.up(web={"user": "1000"}, server=server)
+    app.inside(
+        "cd /data; for file in both left conf/kept; do echo app >> $file; done; rm deleted; echo app > conf/made"
+    )
+    before = app.read()
+
+    app.put(edited=2, both=2, removed=None, conf__kept=None, added=2)
+    printed = app.up()
+    of_the_app = {"left": "1 app", "conf/kept": "1 app", "conf/made": "app"}
+    assert app.read() == app.read("server") == {"edited": "2", "both": "2", "added": "2", **of_the_app}
+    assert app.inside("stat -c %u /data /data/added /data/conf") == "1000 1000 1000"
+    assert f"/data/{RECORD}/1/both" in printed
+    app.type(f"cp shop/web:/data/{RECORD}/1/both aside")
+    assert (app.grid.laptop.home / "aside").read_text() == "1\napp\n"
+    fetch = "for path in both {0}/record.json {0}/1/both; do wget -qO- http://server/$path 2>&- || echo no; done"
+    assert app.inside(fetch.format(RECORD)) == "2 no no"
+
+    app.type("rollback --yes")
+    assert app.read() == before
+
+
+def read_rows(app):
+    app.type("cp shop/web:/data/app.db rows.db")
+    with closing(sqlite3.connect(app.grid.laptop.home / "rows.db")) as database:
+        return [row for (row,) in database.execute("select * from rows")]
+
+
+def add_row(path, row):
+    path.parent.mkdir(exist_ok=True)
+    with closing(sqlite3.connect(path, isolation_level=None)) as database:
+        database.execute("create table if not exists rows (row)")
+        database.execute("insert into rows values (?)", [row])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("mount", ["./data:/data", "./data/app.db:/data/app.db"])
+def test_her_database_never_replaces_one_that_the_app_has_written_to(grid, mount):
+    app = App(grid(0))
+    home = app.grid.laptop.home
+    add_row(home / "data/app.db", "seed")
+    app.up(web={"volumes": [mount]})
+    assert read_rows(app) == ["seed"]
+    add_row(home / "rows.db", "live")
+    app.type("cp rows.db shop/web:/data/app.db")
+
+    add_row(home / "data/app.db", "test")
+    assert "database" in app.up()
+    assert read_rows(app) == ["seed", "live"]
+
+
+@pytest.mark.long
+def test_a_program_that_drops_root_can_write_and_sshd_would_accept_her_keys(grid):
+    app = App(grid(0))
+    app.put(conf__settings=1)
+    app.put(**{"home__.ssh__authorized_keys": "key"})
+    app.up(web={"volumes": ["./data/conf:/data", "./data/home:/home/git"]})
+    app.inside("su baker -c 'cd /data; mkdir media; echo new > next; mv -f next settings'")
+    assert app.read() == {"settings": "new"}
+    assert app.inside("cd /home/git; stat -c %a . .ssh .ssh/authorized_keys") == "755 755 644"
+
+
+@pytest.mark.long
+def test_an_import_that_replaces_the_folder_counts_as_a_change_of_the_program(grid):
+    app = App(grid(0))
+    app.put(settings=1)
+    app.up(web={})
+    app.inside("echo app >> /data/settings")
+    app.type("workload export shop/web /data saved.tar")
+    app.inside("echo later | tee /data/settings /data/later")
+    app.type("workload import shop/web /data saved.tar --replace")
+    app.up(web={"environment": {"TZ": "UTC"}})
+    assert app.read() == {"settings": "1 app"}
+
+
+@pytest.mark.long
+def test_a_full_volume_fails_her_edit_and_keeps_the_app_running(grid):
+    app = App(grid(0), sizes=("--root-size", "1GiB", "--image-space", "1GiB"))
+    app.put(settings=1)
+    app.up(web={})
+    app.inside("mkdir /data/many; cd /data/many; fallocate -l 800M a; cat /dev/zero > b; sync; cat /dev/zero > c; true")
+    app.put(settings="2 " * 50_000)
+    assert "No space left" in app.up(status=1)
+    assert app.read() == {"settings": "1"}
+    app.inside("rm -r /data/many")
+    app.up()
+    assert app.read()["settings"].startswith("2 2")
+
+
+@pytest.mark.long
+def test_links_in_the_place_of_her_folders_lead_to_nothing_of_the_node(grid):
+    app = App(grid(0))
+    outside = app.grid.folder / "outside"
+    outside.mkdir()
+    (outside / "settings").write_text("of the node")
+    before = (outside / "settings").stat()
+    app.put(conf__settings=1, plain=1)
+    app.up(web={"user": "1000"})
+    app.inside(f"cd /data; rm -r conf plain; mkdir -p .{outside}; ln -s {outside} conf; ln -s {outside}/settings plain")
+    app.put(conf__settings=2, plain=2)
+    app.up()
+    assert (outside / "settings").stat() == before
+    assert app.read() == {"plain": "2", f"{outside}/settings".lstrip("/"): "2"}
+
+
+def run_with_release(grid, folder, image, **more):
+    """Run two services with copies of one folder, to which both have written."""
+    app = App(grid(0), folder, **more)
+    app.put(settings=1, state=1, edited=1)
+    app.up(web={"image": image}, worker={"image": image})
+    app.inside("cd /data; echo web >> settings; echo web >> state; echo web > made; echo old > common")
+    app.inside("mkdir /data/many; cd /data/many; seq 3000 | xargs touch; head -c 50000000 /dev/zero > large")
+    app.inside("cd /data; mkdir jobs; echo worker > jobs/done; echo new > common", "worker")
+    app.upgrade()
+    app.put(settings=2, edited=2)
+    return app
+
+
+def plan_update(app):
+    """The warnings of the dashboard before it pulls the images again."""
+    manager = app.grid.world.manager
+    planner = apps.Planner(manager, drafts.read_present(manager, 1, None), app.grid.world.clock.now)
+    return " ".join(planner.plan_action("update", planner.find_services("update", ())).warnings)
+
+
+CONVERTED = {
+    "settings": "2",
+    "edited": "2",
+    "state": "1 web",
+    "made": "web",
+    "jobs/done": "worker",
+    "common": "new",
+    "sample": "image",
+}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("image", ["example/sample:1", "example/volume:1"])
+def test_two_services_of_0_21_keep_all_that_they_wrote_and_a_rollback_keeps_their_volume(grid, tmp_path, image):
+    app = run_with_release(grid, tmp_path, image)
+    assert ("The data of web in /data is lost" in plan_update(app)) == (image != "example/volume:1")
+    printed = app.up()
+    assert app.read() == app.read("worker") == CONVERTED
+    assert f"/data/{RECORD}/1/common" in printed
+    assert app.inside("ls /data/many | wc -l") == "3001"
+    assert "Nothing differs" in app.up()
+
+    app.type("rollback --yes")
+    assert app.read() == app.read("worker") == CONVERTED | {"settings": "1 web", "edited": "1"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("image", ["example/sample:1", "example/volume:1"])
+@pytest.mark.parametrize("failing", [["web"], ["web", "worker"]], ids=" and ".join)
+def test_an_app_of_0_21_keeps_its_data_if_the_converting_up_fails(grid, tmp_path, image, failing):
+    app = run_with_release(grid, tmp_path, image)
+    app.up(1, **dict.fromkeys(failing, FAILS))
+    seen = app.read()
+    assert (seen["settings"], seen["edited"], seen["state"]) == ("1 web", "1", "1 web")
+    app.inside("cd /data; echo later >> state; echo later > made")
+
+    app.up(**dict.fromkeys(failing, SLEEP))
+    assert app.read() == app.read("worker") == CONVERTED | {"state": "1 web later", "made": "later"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("sign", [".workloadmanager-copy", "many", f"{RECORD}/record.json", f"{RECORD}/new-*"])
+def test_an_app_of_0_21_keeps_its_data_if_the_agent_is_killed_halfway(grid, tmp_path, sign):
+    app = run_with_release(grid, tmp_path, "example/sample:1")
+    app.write()
+    with app.grid.start_as_alice("up --yes") as process:
+        while not app.has_on_a_volume(sign):  # a pause would miss the moment
+            assert process.poll() is None, process.stdout.read()
+        app.node.restart_agent()
+        assert process.wait(600) == 0, process.stdout.read()
+    assert app.read() == app.read("worker") == CONVERTED
+    assert app.inside("ls /data/many | wc -l") == "3001"
+
+
+@pytest.mark.long
+def test_a_folder_of_0_21_that_was_copied_into_a_volume_gets_one_of_its_own(grid, tmp_path):
+    app = App(grid(0), tmp_path)
+    app.put(settings=1, state=1)
+    app.up(web={"volumes": ["./rows:/data", "./data:/data/conf"]})
+    app.inside("cd /data; echo web >> conf/state; echo web > conf/made; echo web > row")
+    before = app.read()
+    app.upgrade()
+    app.up(1, web={"command": "false"})
+    assert app.read() == before
+    app.inside("echo later >> /data/conf/state")
+    app.put(settings=2)
+    app.up(web=SLEEP)
+    assert app.read() == before | {"conf/settings": "2", "conf/state": "1 web later"}
