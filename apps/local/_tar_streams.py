@@ -11,6 +11,7 @@ from typing import IO, Any
 from ...errors import Conflict, Unavailable, WorkloadManagerError, printable
 
 TAR_END = bytes(2 * tarfile.BLOCKSIZE)
+_EARLIER_OWNER = "(earlier owner)"  # as in the unpacker of nodes, which takes owners by number and can import nothing
 _CHUNK = 2**18  # bytes
 
 
@@ -25,7 +26,10 @@ def require_end(chunks: Iterable[bytes], error: WorkloadManagerError) -> Iterato
 
 
 def pack_files(entries: Mapping[str, Path], *, keeps_owners: bool, with_content: bool = True) -> Iterator[bytes]:
-    """Yield an archive with some files and folders, by their names in it. By default, all belong to root."""
+    """Yield an archive with some files and folders, by their names in it.
+
+    Unless it ``keeps_owners``, each belongs to root, and asks a node for the owner of the entry that it replaces.
+    """
     waiting = sorted(entries.items(), reverse=True)
     with tarfile.open(fileobj=io.BytesIO(), mode="w") as links:  # it only recognises hard links
         while waiting:
@@ -37,6 +41,7 @@ def pack_files(entries: Mapping[str, Path], *, keeps_owners: bool, with_content:
                 if not keeps_owners:
                     member.uid = 0
                     member.gid = 0
+                    member.uname = _EARLIER_OWNER
                 if not with_content:
                     member.size = 0
                 with path.open("rb") if member.isfile() else nullcontext() as content:

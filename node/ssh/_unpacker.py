@@ -28,6 +28,7 @@ Members = Iterator[tarfile.TarInfo]
 _STAGING = Path(".workloadmanager-import")  # in the target folder, and in each volume below it
 _NEW = _STAGING / "new"
 _RECORD = ".workloadmanager-files"  # `RECORD_FOLDER`, which an import neither fills nor deletes
+_EARLIER_OWNER = "(earlier owner)"  # the user name with which cp asks for the owner of what it replaces
 _LOG_SUFFIXES = ("-wal", "-shm", "-journal")  # SQLite plays these files over whichever database has their name
 _COPY_STAYS = "{} stays as it is, as it is a copied file of the service."
 _KINDS = {stat.S_IFREG: "file", stat.S_IFDIR: "folder", stat.S_IFLNK: "link"}
@@ -71,6 +72,17 @@ def _check_kinds(members: Members) -> Members:
             old = _KINDS.get(stat.S_IFMT(os.lstat(member.name).st_mode), "special file")
             if old != new:
                 raise ValueError(f"a {new} cannot replace this {old}; remove it, or copy to another path")
+        yield member
+
+
+def _inherit_owners(members: Members) -> Members:
+    """Yield the members, each with the owner of the entry that it replaces if it asks for that."""
+    for member in members:
+        if member.uname == _EARLIER_OWNER:
+            with suppress(FileNotFoundError):
+                earlier = os.lstat(member.name)
+                member.uid = earlier.st_uid
+                member.gid = earlier.st_gid
         yield member
 
 
@@ -372,7 +384,7 @@ def _change(step: str, folder: Path, mountpoints: set[Path]) -> None:
         case "merge":
             _merge(mounts)
         case "add":
-            _add(mounts, _check_kinds)
+            _add(mounts, lambda members: _inherit_owners(_check_kinds(members)))
         case "fill":
             _fill()
         case "stage":

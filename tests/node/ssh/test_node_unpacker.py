@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from workloadmanager.apps import pack_files
 from workloadmanager.node.ssh._unpacker import carry_out  # private: its program needs a container
 
 OLD = {"db": "old", "db-wal": "old log", "db-shm": "old index", "other": "other", "other-wal": "other log"}
@@ -123,3 +124,18 @@ def test_a_volume_is_filled_without_its_device_files_which_are_named(unpack, cap
     devices = pack({"urandom": ""}, tarfile.CHRTYPE)[: tarfile.BLOCKSIZE]
     assert unpack(devices + pack({"mail": "hello"}), "fill") == OLD | {"mail": "hello"}
     assert "urandom" in capsys.readouterr().out
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files away")
+@pytest.mark.parametrize(("keeps_owners", "expected"), [(False, 1000), (True, 0)])
+def test_a_copy_leaves_what_it_replaces_to_its_owner_unless_it_brings_its_own(unpack, tmp_path, keeps_owners, expected):
+    for top in ("data", "hers"):
+        (tmp_path / top / "conf").mkdir(parents=True)
+        (tmp_path / top / "conf/users").touch(0o600)
+    (tmp_path / "hers/conf/new").touch()
+    replaced = [tmp_path / "data/conf", tmp_path / "data/conf/users"]
+    for path in replaced:
+        os.chown(path, 1000, 1000)
+    unpack(b"".join(pack_files({"conf": tmp_path / "hers/conf"}, keeps_owners=keeps_owners)), "add")
+    assert [(path.stat().st_uid, path.stat().st_gid) for path in replaced] == [(expected, expected)] * 2
+    assert (tmp_path / "data/conf/new").stat().st_uid == 0
