@@ -1,6 +1,7 @@
 """The rules by which her files enter a volume hold for any history, also if the node dies at any rename."""
 
 import os
+import stat
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -9,6 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from workloadmanager.node.containers._volume_populate import make_folder
 from workloadmanager.node.filling._filling import Filling
 from workloadmanager.rules import File
 from workloadmanager.rules.hosting._data_layout import RECORD_FOLDER
@@ -160,3 +162,13 @@ def test_a_record_that_its_tenant_has_written_changes_nothing_outside_of_the_vol
     inner.write(f"{RECORD_FOLDER}/record.json", record)
     inner.merge("1", {"a": b"1"})
     assert volume.read() == {"victim": b"of the node", "disk/a": b"1"}
+
+
+def test_a_link_that_takes_the_place_of_a_new_folder_is_not_followed(volume, monkeypatch):
+    volume.write("victim", b"of the node")
+    volume.write("disk/a", None)
+    victim = volume.root / "victim"
+    victim.chmod(0o600)
+    monkeypatch.setattr(os, "mkdir", lambda name, _mode=0, *, dir_fd: os.symlink(victim, name, dir_fd=dir_fd))
+    make_folder(volume.root / "disk", "/conf", os.getuid())
+    assert stat.S_IMODE(victim.stat().st_mode) == 0o600
