@@ -14,7 +14,7 @@ from ..rules.reservation._options import FILLED_FEATURE
 from ..schema import brief
 from ._new_order import NewOrder
 from .compose import Project, Volume
-from .finishing._node_support import list_unknown_options
+from .finishing._node_support import is_of_old_server
 from .placement._nodes import features_of
 from .revisions._base import RevisionBase
 from .revisions._propose import Change
@@ -53,7 +53,7 @@ class Filling:
                 raise
             order = plan(self.fallback)
             containers = order.dry_run.reservation.data_reservation.containers
-            if _is_of_old_server(error):
+            if is_of_old_server(error):
                 return _warn(order, self._new, lambda _: _OLD_SERVER)
             if self._can_fill(container.node_id for container in containers):
                 raise
@@ -78,7 +78,7 @@ class Filling:
         try:
             change = plan(self._project)
         except (InputError, Conflict, Unavailable) as error:
-            if _is_of_old_server(error):
+            if is_of_old_server(error):
                 return self._keep_copies(plan, self._new, lambda _: _OLD_SERVER)
             if not unasked:
                 raise
@@ -137,7 +137,3 @@ def _list_demands(change: Change) -> tuple[list[str], set[int]]:
     amounts = [price.amount for price in change.dry_run.prices if price.amount]
     signers = {*change.dry_run.signers, *change.dry_run.farmers}
     return amounts, signers - {change.present.reply.reservation.customer_tid}
-
-
-def _is_of_old_server(error: Exception) -> bool:
-    return isinstance(error, InputError) and "filled" in list_unknown_options(error)

@@ -12,6 +12,7 @@ from ...schema import NOT_SET
 from ..inputs._types import Fields
 from ..placement._nodes import features_of
 
+_OLD_SERVER = "This server is an earlier version, which cannot do this. Ask its operator to upgrade it."
 _CONSEQUENCES = {
     "stop_grace_period": "gets 10 seconds to stop",
     "stop_signal": "is stopped with the signal of its image",
@@ -49,15 +50,16 @@ def list_traffic_terms(manager: Manager, containers: list[Fields]) -> list[str]:
     return []
 
 
-def list_unknown_options(error: InputError) -> set[str]:
-    """Return the options that a server has refused as it does not know them."""
-    return {problem.path.rpartition(".")[2] for problem in error.problems if "is not an option" in problem.message}
-
-
 def advise_of_old_server(error: InputError) -> None:
     """Add the cause to a server's refusal of an option that this version has."""
-    if not list_unknown_options(error).isdisjoint(OPTION_FEATURES):
-        error.add_note("This server is an earlier version, which cannot do this. Ask its operator to upgrade it.")
+    unknown = {problem.path.rpartition(".")[2] for problem in error.problems if "is not an option" in problem.message}
+    if not unknown.isdisjoint(OPTION_FEATURES):
+        error.add_note(_OLD_SERVER)
+
+
+def is_of_old_server(error: Exception) -> bool:
+    """Return whether `advise_of_old_server` has found that cause in an error."""
+    return _OLD_SERVER in getattr(error, "__notes__", ())
 
 
 def can_ask_for_grace(manager: Manager, data: Fields) -> bool:

@@ -157,10 +157,9 @@ def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, A
 
 
 def _list_unsupported_options(ref: WorkloadRef, features: Collection[str]) -> list[str]:
-    """Return the options of a container that need more than the ``features`` of its node."""
-    if ref.options is None or ref.kind is not WorkloadKind.container:
-        return []
-    return [name for name, feature in OPTION_FEATURES.items() if getattr(ref.options, name) and feature not in features]
+    """Return the options of a container or a volume that need more than the ``features`` of its node."""
+    names = OPTION_FEATURES if ref.kind is WorkloadKind.container else ["gets_files"]
+    return [name for name in names if getattr(ref.options, name, None) and OPTION_FEATURES[name] not in features]
 
 
 def _is_connected(ref: WorkloadRef, networks: Collection[str]) -> bool:

@@ -264,6 +264,7 @@ class Earlier:
                 names = [named.name for like in beside if (named := self._refs[like].options)]
                 lacks = self._copy_container(new.fields, ref, beside)
                 lacks += _fit(options, names, is_same=is_same)
+                lacks += _fit_filled(options, [mount["mountpoint"] for mount in new.fields.get("volumes", ())])
                 remarks += [f"Unlike before, {_title(ref)} {lack}." for lack in lacks]
             new.options.public = options | new.options.public  # what was typed wins
         InputError.raise_if_any(problems)
@@ -305,6 +306,14 @@ def _fit(options: _Fields, neighbours: Sequence[str], *, is_same: bool) -> list[
     if not is_same and options.pop("sealed", ""):
         lacks.append("lacks the files, commands or registry login that are sealed for another node or person")
     return lacks
+
+
+def _fit_filled(options: _Fields, mountpoints: Sequence[str]) -> list[str]:
+    """Let her files be copies where a container no longer has their volume. Return a remark for each such folder."""
+    gone = [target for target in options.get("filled", ()) if target not in mountpoints]
+    for target in gone:
+        del options["filled"][target]
+    return [f"has no volume for your files in {target}" for target in gone]
 
 
 def _title(ref: rules.WorkloadRef) -> str:

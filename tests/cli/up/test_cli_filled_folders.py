@@ -1,15 +1,19 @@
 """A writable folder with her files becomes a volume, unless that is more than her `up` has asked for."""
 
+import json
 import shutil
+import subprocess
 
 import pytest
 from support.composing import service_with
+from support.machines.releases import command_of_release
 
+import workloadmanager
 from workloadmanager import apps, drafts
 from workloadmanager.rules import options_in
 
-from ..apps import shop_in
-from ..conftest import NODE
+from ..apps import Shop, shop_in
+from ..conftest import NODE, SECRET, ask_at
 
 EARLIER = ("options", "change", "stop", "mounts", "hostname", "grace", "single_files")
 """The features of a node of 0.21.0."""
@@ -246,3 +250,27 @@ def test_ps_names_the_files_of_which_there_were_two_versions(shop):
     printed = " ".join(shop.run("ps --key alice").out.split())
     assert f"have changed /data/settings.js; yours is used, and the other is set aside as {aside}" in printed
     assert "has written to the database /data/app.db, so yours is not used" in printed
+
+
+@pytest.mark.process
+def test_a_server_of_0_21_gets_copies_although_its_node_could_fill_a_volume(keys, cli, monkeypatch):
+    project = keys.parent / "shop"
+    (project / "data").mkdir(parents=True)
+    (project / "data/settings.js").touch()
+    secrets = keys.parent / "secrets.toml"
+    secrets.touch(mode=0o600)
+    secrets.write_text(f'operator = "{SECRET}"')
+    with workloadmanager.start(str(keys.parent / "store"), packages=None) as manager:
+        shop = Shop(manager, cli, project)
+        shop.offer(*EARLIER, "filled")
+    shop.write(service_with("volumes: ['./data:/data']"))
+    serve = ["serve", "--json", "--listen", "tcp://127.0.0.1:0", "--secrets", secrets]
+    with subprocess.Popen([*command_of_release("16fa12a0", keys.parent), *serve], stdout=subprocess.PIPE) as server:
+        try:
+            ask_at(json.loads(server.stdout.readline())["addresses"][0]["address"], monkeypatch)
+            monkeypatch.chdir(project)
+            for _ in ("the order", "a revision"):
+                printed = shop.up("--timeout 1", status=1).out  # as no node polls
+                assert "after this server is upgraded" in " ".join(printed.split())
+        finally:
+            server.terminate()

@@ -127,6 +127,14 @@ def test_options_can_be_left_out_and_cores_changed(grid, review, again):
     assert (data.containers[0].capacity.cpu, "millicores" in options["db"]) == (2, False)
 
 
+def test_her_files_go_into_the_new_volume_unless_that_is_mounted_elsewhere(grid, review, again):
+    for machine in (grid.north, grid.south):
+        offer(grid, machine, features=["options", "filled"])
+    first = earlier(grid, {"files": {"/data/motd": {"content": "aGkK"}}, "filled": {"/data": ["/data/motd"]}})
+    assert again(first)[1]["db"]["filled"] == {"/data": ["/data/motd"]}
+    assert "has no volume for your files in /data." in Page(review(first, folder=["/srv", ""]))
+
+
 def test_a_volume_that_two_containers_share_is_shared_again(grid, again):
     data = order(grid)
     data["containers"][1]["volumes"] = [{"volume_id": f"-{VOLUME}", "mountpoint": "/shared"}]
