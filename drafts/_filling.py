@@ -9,19 +9,20 @@ from dataclasses import dataclass, replace
 from typing import TypeVar
 
 from ..errors import Conflict, InputError, Unavailable
+from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..rules.reservation._options import FILLED_FEATURE
-from ..schema import brief
+from ..schema import brief, to_dict
 from ._new_order import NewOrder
 from .compose import Project, Volume
-from .finishing._node_support import is_of_old_server
+from .finishing._node_support import all_read_latest_options, is_of_old_server
 from .placement._nodes import features_of
 from .revisions._base import RevisionBase
 from .revisions._propose import Change
 
 Planned = TypeVar("Planned", bound=NewOrder | Change)
 
-_OLD_NODE = "It becomes a volume with the first up after its farmer has upgraded its node to version 0.22."
+_OLD_NODE = "It becomes a volume with the first up after its node, and any gateway, are upgraded to version 0.22."
 _OLD_SERVER = "It becomes a volume with the first up after this server is upgraded to version 0.22."
 
 
@@ -52,10 +53,9 @@ class Filling:
             if self.fallback is None:
                 raise
             order = plan(self.fallback)
-            containers = order.dry_run.reservation.data_reservation.containers
             if is_of_old_server(error):
                 return _warn(order, self._new, lambda _: _OLD_SERVER)
-            if self._can_fill(container.node_id for container in containers):
+            if self._can_fill(order.dry_run.reservation):
                 raise
             return _warn(order, self._new, lambda _: _OLD_NODE)
 
@@ -64,7 +64,7 @@ class Filling:
         new = self._new
         if not (new and self._present):
             return plan(self._project)
-        if not self._can_fill(service.fields["node_id"] for service in self._present.current.services.values()):
+        if not self._can_fill(self._present.reply.reservation):
             return self._keep_copies(plan, new, lambda _: _OLD_NODE)
         unasked = [volume for volume in new if volume.has_been_copy]
         if any(volume.is_stated for volume in unasked):
@@ -98,8 +98,13 @@ class Filling:
     ) -> Change:
         return _warn(plan(self._project.with_copies(volumes)), volumes, advise)
 
-    def _can_fill(self, node_ids: Iterable[str]) -> bool:
-        return all(FILLED_FEATURE in features_of(self._manager, node_id) for node_id in set(node_ids))
+    def _can_fill(self, reservation: Reservation) -> bool:
+        """Return whether the nodes of its containers fill volumes, and its other nodes can read that option."""
+        data = reservation.data_reservation
+        hosts = {container.node_id for container in data.containers}
+        if not all(FILLED_FEATURE in features_of(self._manager, node_id) for node_id in hosts):
+            return False
+        return all_read_latest_options(self._manager, to_dict(data))
 
     def _has_other_services(self, volumes: Collection[Volume]) -> bool:
         """Return whether a service that must not change mounts one of some volumes."""

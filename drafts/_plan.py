@@ -133,7 +133,7 @@ def plan(
     is_own = cache(partial(_is_only_farmer, manager, customer_tid, data))
     checked = check_images(manager, data["containers"], options, sources.logins, asks=asks, is_own=is_own)
     entries = sealer.list_options(data, checked.logins)
-    warnings = drop_unsupported_options(manager, data["containers"], list(entries.values()))
+    warnings = drop_unsupported_options(manager, data, list(entries.values()))
     warnings += lift_limits(manager, spec, data, earlier)
     if running is None:
         warnings += list_traffic_terms(manager, data["containers"])

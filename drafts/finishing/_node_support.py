@@ -7,6 +7,7 @@ from ...errors import InputError, NotFound, PermissionDenied
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_nodes
 from ...rules import GRACE_FEATURE, OPTION_FEATURES
+from ...rules.hosting._offers import reads_latest_options
 from ...rules.hosting._traffic import describe_traffic
 from ...schema import NOT_SET
 from ..inputs._types import Fields
@@ -22,9 +23,9 @@ _CONSEQUENCES = {
 }
 
 
-def drop_unsupported_options(manager: Manager, containers: list[Fields], options: list[Fields]) -> list[str]:
+def drop_unsupported_options(manager: Manager, data: Fields, options: list[Fields]) -> list[str]:
     """Remove options from the entries of ``options`` whose nodes would refuse them. Return a warning for each."""
-    node_ids = {each.get("workload_id"): each.get("node_id") for each in containers}
+    node_ids = {each.get("workload_id"): each.get("node_id") for each in data["containers"]}
     entries = defaultdict[str, list[Fields]](list)
     for entry in options:
         node_id = node_ids.get(entry["workload_id"])
@@ -39,7 +40,18 @@ def drop_unsupported_options(manager: Manager, containers: list[Fields], options
                     del entry[option]
                     name = entry.get("name") or f"workload {entry['workload_id']}"
                     warnings.append(f"Warning: {name} {consequence}, until the farmer upgrades its node.")
+    hardened = [entry for entry in options if "no_new_privileges" in entry]
+    if hardened and not all_read_latest_options(manager, data):
+        for entry in hardened:
+            del entry["no_new_privileges"]
+        warnings.append("Warning: its services run without no-new-privileges, until the farmer upgrades its gateway.")
     return warnings
+
+
+def all_read_latest_options(manager: Manager, data: Fields) -> bool:
+    """Return whether all nodes in the networks of a reservation, such as its gateways, can read those options."""
+    node_ids = {resource["node_id"] for network in data["networks"] for resource in network["network_resources"]}
+    return all(reads_latest_options(features_of(manager, node_id)) for node_id in node_ids if node_id)
 
 
 def list_traffic_terms(manager: Manager, containers: list[Fields]) -> list[str]:

@@ -29,7 +29,7 @@ _CONFLICTS = "conflicts.json"
 class FilledMounts:
     """The volumes of one version that get her files. ``options`` are unsealed, and ``volumes`` are keyed by id.
 
-    Except for `fill`, its methods need the locks of the volumes.
+    Except for `fill` and `give_to_user`, its methods need the locks of the volumes.
     """
 
     def __init__(self, workload: LocalWorkload, options: WorkloadOptions, volumes: Mapping[str, Path]) -> None:
@@ -98,24 +98,31 @@ class FilledMounts:
                     filling.merge(files)
                     filling.leave()
 
-    def fill(self, pid: int) -> None:
-        """Merge her files into the volumes of a container whose process ``pid`` waits for its start."""
-        conflicts = [conflict for target in sorted(self.folders) for conflict in self._fill(target, pid)]
+    def fill(self) -> None:
+        """Merge her files into the volumes."""
+        conflicts = [conflict for target in sorted(self.folders) for conflict in self._fill(target)]
         if conflicts != load_conflicts(self._workload):
             replace_private_file(self._workload.folder / _CONFLICTS, msgspec.json.encode(conflicts))
 
-    def _fill(self, target: str, pid: int) -> list[FileConflict]:
+    def give_to_user(self, pid: int) -> None:
+        """Give her files to the user of a container whose process ``pid`` waits for its start."""
+        if not self.folders:
+            return
+        user, group = _read_user(pid)
+        os.chown(self._cover, user, group)  # or a program could not change the modes of all that it sees
+        for target, volume in self.folders.items():
+            if user != self._workload.uid_base and target not in self._options.read_only:
+                with lock_volume(volume):
+                    self._open(volume).give_to(user, group)
+
+    def _fill(self, target: str) -> list[FileConflict]:
         options = self._options
         files: dict[str, File] = {path: options.files[path] for path in options.filled[target] if path in options.files}
         tmpfs = [entry.partition(":")[0] for entry in options.tmpfs]
         mountpoints = dict.fromkeys(map(normal_path, (*self._mounted, *options.copies, *options.folders, *tmpfs)))
-        user, group = _read_user(pid)
         with lock_volume(self.folders[target]):
             filling = self._open(self.folders[target])
             filling.merge(_relate(files, target), hidden=_relate(mountpoints, target))
-            if user != self._workload.uid_base and target not in options.read_only:
-                filling.give_to(user, group)
-        os.chown(self._cover, user, group)  # or a program could not change the modes of all that it sees
         return [
             FileConflict(f"{target}/{conflict.path}", conflict.cause, conflict.aside and f"{target}/{conflict.aside}")
             for conflict in filling.list_conflicts()

@@ -166,7 +166,7 @@ def test_a_volume_that_only_binds_a_folder_is_that_folder(shop):
 
 def test_on_an_earlier_node_the_folder_is_a_copy_and_each_plan_that_replaces_it_says_so(shop):
     shop.offer(*EARLIER)
-    assert "after its farmer has upgraded its node" in shop.up().out
+    assert "are upgraded to version 0.22" in " ".join(shop.up().out.split())
     assert (shop.runs["web"]["volumes"], list(shop.options("web").copies)) == ([], ["/data/settings.js"])
     assert "Nothing differs" in shop.up().out
     assert AT_RISK in shop.up("--memory web=2GiB").out

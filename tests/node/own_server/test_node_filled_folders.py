@@ -151,6 +151,17 @@ def test_a_program_that_drops_root_can_write_and_sshd_would_accept_her_keys(grid
 
 
 @pytest.mark.long
+def test_her_files_belong_to_the_user_of_the_service_and_not_to_that_of_a_first_command(grid):
+    app = App(grid(0))
+    app.put(settings=1)
+    app.write(web={"user": "1000"})
+    app.type("up --yes --no-start")
+    assert app.type("run --user 1234 shop/web -- cat /data/settings").endswith("1")
+    app.type("start --yes")
+    assert app.inside("stat -c %u /data/settings") == "1000"
+
+
+@pytest.mark.long
 def test_an_import_that_replaces_the_folder_counts_as_a_change_of_the_program(grid):
     app = App(grid(0))
     app.put(settings=1)
