@@ -1,15 +1,18 @@
 """Images of real applications, made of Debian 12's packages to behave like the official ones.
 
 The first use downloads the packages from Debian's mirror, which takes some minutes. The layers are kept in `CACHE`,
-by a digest of their recipe. What the official images add to a program is in ``files/``.
+by a digest of their recipe. The self-hosted apps come from pip, npm and conda-forge instead, in pinned versions.
+What the official images add to a program is in ``files/``.
 """
 
 from __future__ import annotations
 
 import fcntl
 import hashlib
+import os
 import shutil
 import subprocess
+import sys
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -62,6 +65,21 @@ for each in 'ld-linux*' 'lib[cmz].so.?' 'libsqlite3.so.?' 'libreadline.so.?' 'li
 done
 ln -s usr/lib layer/lib
 cp layer/usr/lib/ld-linux* layer/lib64
+"""
+# The versions of Python and glibc are those of the base.
+_PIP = """
+site=layer/usr/local/lib/python3.11/dist-packages
+"$TESTS_PYTHON" -m pip install --quiet --only-binary :all: --python-version 3.11 --target $site \
+    $(for minor in $(seq 17 36); do echo --platform manylinux_2_${minor}_$(uname -m); done) \
+    --platform manylinux2014_$(uname -m) "$@"
+rm -r $site/bin
+"""
+_NPM = """
+npm install --silent --no-audit --omit=dev --ignore-scripts --prefix layer/usr/src/node-red "$1"
+"""
+_CONDA = """
+micromamba create --quiet --yes --prefix "$PWD/conda" --channel conda-forge --no-deps "$1=$2"
+install -D "conda/bin/$1" "layer/usr/local/bin/$1"
 """
 # Each test pulls its images anew, which takes time for each byte. Debian's wrappers of psql and the like need Perl.
 _SLIM = """
@@ -142,11 +160,7 @@ def wordpress():
 
 def guestbook(version=1):
     """A web application of user 1000 with a health check. ``files/guestbook`` says what it does."""
-    layer = _installed(
-        "python3 python3-psycopg2 python3-redis",
-        after="useradd -m -u 1000 app; install -d -o app -g app /data; echo 0 > /data/visits; chown app /data/visits",
-    )
-    return Image((_base(), layer), {}).but(
+    return Image((_base(), _python()), {}).but(
         {"/app/guestbook": (FILES / "guestbook").read_text()},
         Env=[PATH, f"VERSION={version}"],
         User="1000",
@@ -188,6 +202,72 @@ def sqlite():
     return image.but(Cmd=["rows", "write", "/app/app.db"])
 
 
+def radicale():
+    """Stands in for ``kozea/radicale``. It has a user by name and a volume, and lets nobody in without settings."""
+    libraries = ("defusedxml==0.7.1", "passlib==1.10.0", "vobject==0.9.15", "python-dateutil==4.0.0")
+    layer = _read(_built(_PIP, "radicale==3.9.4", *libraries))
+    files = {**_list_user("radicale", "/var/lib/radicale"), "/var/lib/radicale": folder(uid=1000, gid=1000)}
+    return Image((_base(), _python(), layer), {"Env": [PATH]}).but(
+        files,
+        User="radicale",
+        Volumes={"/var/lib/radicale": {}},
+        Entrypoint=["python3", "-m", "radicale"],
+        Cmd=["--hosts", "0.0.0.0:5232,[::]:5232"],
+    )
+
+
+def node_red():
+    """Stands in for ``nodered/node-red``. Its user writes ``settings.js`` to ``/data``, unless that is there."""
+    layers = (_base(), _installed("nodejs curl"), _read(_built(_NPM, "node-red@4.1.18")))
+    files = {
+        **_list_user("node-red", "/usr/src/node-red"),
+        "/usr/src/node-red/entrypoint.sh": (FILES / "node-red.sh").read_text(),
+        "/data": folder(uid=1000, mode=0o775),
+    }
+    return Image(layers, {"Env": [PATH]}).but(
+        files,
+        User="node-red",
+        WorkingDir="/usr/src/node-red",
+        Entrypoint=["./entrypoint.sh"],
+        ExposedPorts={"1880/tcp": {}},
+        Healthcheck={"Test": ["CMD-SHELL", "curl -so /dev/null http://127.0.0.1:1880"]},
+    )
+
+
+def gitea():
+    """Stands in for ``gitea/gitea``. s6 runs it beside sshd, and ends with it. It writes to its own ``app.ini``."""
+    if not shutil.which("micromamba"):
+        raise Missing("the image of Gitea needs micromamba")
+    programs = _installed(
+        "git openssh-server s6 gosu", after="useradd -u 1000 -p '*' -d /data/git git; rm /etc/ssh/ssh_host_*"
+    )
+    files = {
+        "/etc/s6/sshd/run": (FILES / "gitea-sshd.sh").read_text(),
+        "/etc/s6/gitea/run": (FILES / "gitea.sh").read_text(),
+        "/etc/s6/gitea/finish": "#!/bin/sh\nexec s6-svscanctl -t /etc/s6\n",
+    }
+    return Image((_base(), programs, _read(_built(_CONDA, "gitea", "1.25.5"))), {}).but(
+        files,
+        Env=[PATH, "USER=git", "GITEA_CUSTOM=/data/gitea", "GITEA_WORK_DIR=/data/gitea"],
+        Volumes={"/data": {}},
+        Cmd=["s6-svscan", "/etc/s6"],
+        ExposedPorts={"22/tcp": {}, "3000/tcp": {}},
+    )
+
+
+def synapse():
+    """Stands in for ``matrixdotorg/synapse``. It exits until it has settings, which its argument ``generate`` makes."""
+    layers = (_base(), _installed("python3 gosu curl"), _read(_built(_PIP, "matrix-synapse==1.167.1")))
+    check = {"Test": ["CMD-SHELL", "curl -fsS http://localhost:8008/health"]}
+    register = '#!/bin/sh\nexec python3 -m synapse._scripts.register_new_matrix_user "$@"\n'
+    return Image(layers, {"Env": [PATH]}).but(
+        {"/start": (FILES / "synapse.sh").read_text(), "/usr/local/bin/register_new_matrix_user": register},
+        Entrypoint=["/start"],
+        ExposedPorts={"8008/tcp": {}, "8448/tcp": {}, "19090/tcp": {}},
+        Healthcheck=check | {"Interval": 15 * 10**9, "Timeout": 5 * 10**9, "StartPeriod": 5 * 10**9},
+    )
+
+
 def restic():
     """Stands in for ``restic/restic:0.18.1``, with the restic of Debian."""
     return Image((_read(_built(_RESTIC), "*rest-server"),), {"Env": [PATH], "Entrypoint": ["/usr/bin/restic"]})
@@ -226,6 +306,21 @@ def _base():
     return _read(_built(_BASE))
 
 
+def _python():
+    return _installed(
+        "python3 python3-psycopg2 python3-redis",
+        after="useradd -m -u 1000 app; install -d -o app -g app /data; echo 0 > /data/visits; chown app /data/visits",
+    )
+
+
+def _list_user(name, home):
+    """The files that give the user and the group 1000 a name."""
+    return {
+        "/etc/passwd": f"root:x:0:0::/root:/bin/sh\n{name}:x:1000:1000::{home}:/bin/sh\n",
+        "/etc/group": f"root:x:0:\n{name}:x:1000:\n",
+    }
+
+
 def _installed(packages="", before="", after=""):
     """The layer that some packages, and commands before and after them, add to the base."""
     install = f"apt-get update -q; apt-get install -q -y --no-install-recommends {packages}" if packages else ""
@@ -255,9 +350,11 @@ def _build(recipe, path):
         raise Missing("real images need mmdebstrap")
     with TemporaryDirectory(prefix="layer-") as work:
         Path(work).chmod(0o755)  # apt downloads as another user
-        done = subprocess.run(recipe, cwd=work, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        variables = os.environ | {"TESTS_PYTHON": sys.executable}  # not in the recipe, so that clones share layers
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        done = subprocess.run(recipe, cwd=work, env=variables, text=True, **pipes)
         if done.returncode:
-            raise Missing(f"real images cannot be built of Debian's packages here: {done.stdout[-500:]}")
+            raise Missing(f"real images cannot be built of their packages here: {done.stdout[-500:]}")
         layer = Layer.of(Path(work, "layer.tar").read_bytes())
     path.with_suffix(".id").write_text(layer.diff_id)
     path.with_suffix(".new").write_bytes(layer.content)
