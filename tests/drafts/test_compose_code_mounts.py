@@ -41,8 +41,15 @@ def test_a_folder_of_too_many_files_comes_from_the_image_and_data_in_it_keeps_it
     assert (web.files, list(web.volumes)) == ({}, ["/app/src/uploads"])
 
 
-def test_a_small_mount_is_copied_although_the_image_has_it():
-    assert list(read_web(WEB, CODE | {"src/large.js": "small"}).files) == ["/app/src/large.js"]
+def test_a_small_mount_is_copied_although_the_image_has_it_and_is_guarded_as_a_large_one():
+    web = read_web(WEB, CODE | {"src/large.js": "small"})
+    assert (list(web.files), web.volumes, web.code_folders) == (["/app/src/large.js"], {}, ["/app/src"])
+
+
+def test_a_pasted_file_neither_drops_such_a_copy_nor_makes_it_a_volume():
+    deployed = Deployed(files={"web": ["/app/src/large.js"]}, code_folders={"web": ["/app/src"]})
+    web = read_web(WEB, {}, find_deployed=lambda _: deployed, may_keep=True)
+    assert (list(web.copies), web.volumes, web.code_folders) == (["/app/src"], {}, ["/app/src"])
 
 
 @pytest.mark.parametrize("file", ["db.sqlite3", "orders.json", "photos/1.jpg", "storage/views/1.php"])

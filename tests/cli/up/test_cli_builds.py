@@ -80,6 +80,18 @@ def test_secrets_and_keys_stay_out_of_the_build_so_a_clone_without_them_has_the_
     assert plan(shop) == {}
 
 
+@pytest.mark.parametrize(("features", "volumes"), [(["filled"], 1), ([], 0)])
+def test_a_built_service_gets_her_folder_in_a_volume_if_its_node_can_do_that(shop, features, volumes):
+    shop.offer("options", "change", "mounts", *features)
+    Path("data").mkdir()
+    shop.write("on", "data/settings.js")
+    shop.edit("build: .", "build: ., volumes: ['./data:/app/data']")
+    shop.up(REGISTRY)
+    assert len(shop.runs["web"]["volumes"]) == volumes
+    assert list(shop.options("web").files) == ["/app/data/settings.js"]
+    assert plan(shop) == {}
+
+
 def test_a_secret_goes_into_the_build_if_the_dockerfile_or_an_exception_names_it(shop):
     write_secrets(shop)
     shop.write("!.env.production\n!secrets\n", ".dockerignore")
