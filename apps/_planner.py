@@ -7,7 +7,7 @@ from typing import Literal
 
 from .. import drafts, rules
 from ..drafts.backups._ways_back import iter_way_back_remarks
-from ..drafts.revisions._code_folders import check_code_folders, inspect_code_folders
+from ..drafts.revisions._code_folders import allow_deleting_logs, check_code_folders, inspect_code_folders
 from ..drafts.revisions._data import add_data_plan
 from ..errors import Conflict, InputError
 from ..models.manager import Manager
@@ -62,6 +62,7 @@ class Planner:
         reach = review_change(self.manager, change)
         if self.customer:
             change = inspect_code_folders(change, partial(list_written, self.manager, self.customer))
+        change = allow_deleting_logs(change, self.consent.delete_data)
         objection = self._find_objection(change)
         if objection is None:
             change = replace(change, unasked=[])

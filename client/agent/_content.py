@@ -20,6 +20,18 @@ def volumes_of(content: Content) -> set[str]:
     return {mount["volume_id"] for mount in content.get("volumes") or ()}
 
 
+def single_files_of(content: Content) -> set[str]:
+    """Return the volumes of the single files that a container can write to."""
+    paths = set(_options_of(content).get("single_files") or ()) - _read_only_of(content)
+    return {mount["volume_id"] for mount in content.get("volumes") or () if mount["mountpoint"] in paths}
+
+
+def shares_of(content: Content) -> set[str]:
+    """Return the files and folders of its node that a container can write to."""
+    folders = _options_of(content).get("folders") or {}
+    return {source for path, source in folders.items() if path not in _read_only_of(content)}
+
+
 def is_stopped(content: Content) -> bool:
     return bool(_options_of(content).get("stopped"))
 
@@ -47,6 +59,10 @@ def _settings_of(content: Content) -> tuple[Content, Content]:
     fields = {name: value for name, value in content.items() if name not in ("revision", "hosts", "options")}
     ignored = ("workload_id", "stopped", "attempt")
     return fields, {name: value for name, value in _options_of(content).items() if name not in ignored}
+
+
+def _read_only_of(content: Content) -> set[str]:
+    return set(_options_of(content).get("read_only") or ())
 
 
 def _options_of(content: Content) -> Content:

@@ -1,15 +1,19 @@
 """The order in which containers start and stop (``docs/internals/node.md``, ``docs/reference/containers.md``)."""
 
 import json
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
+from typing import Any
 
 from ...rules import parse_gwid
-from ._content import is_backup, is_stopped, name_of, needs_of, volumes_of
+from ._content import is_backup, is_stopped, name_of, needs_of, shares_of, single_files_of, volumes_of
 from ._journal import JournalEntry
+from ._preparing import has_new_version
 from ._reports import read_reported_phase
 from ._types import InProgress, Phase, Workload, revision_of
 from ._workload import TrackedWorkload
+
+_COMPLETED = "service_completed_successfully"
 
 
 def in_processing_order(workloads: Sequence[Workload]) -> list[Workload]:
@@ -39,12 +43,57 @@ def _put_dependents_first(workloads: Sequence[Workload]) -> list[Workload]:
         return list(workloads)
 
 
+def list_awaited_jobs(name: str, needs: Mapping[str, Mapping[str, str]]) -> set[str]:
+    """Return the jobs that a service waits for, also through others. ``needs`` has each service's ``depends_on``."""
+    jobs = set()
+    seen = {name}
+    unvisited = [name]
+    while unvisited:
+        conditions = needs.get(unvisited.pop(), {})
+        jobs |= {other for other, condition in conditions.items() if condition == _COMPLETED}
+        unvisited += conditions.keys() - seen
+        seen |= conditions.keys()
+    return jobs
+
+
+def list_jobs_on_files(tracked: TrackedWorkload, siblings: Sequence[TrackedWorkload]) -> set[str]:
+    """Return the names of the changed jobs that a service has to stop for: it awaits them, and they write its files.
+
+    A container has the log of such a file in its own root, so two that run at once overwrite each other's rows.
+    """
+    entry = tracked.entry
+    if not entry.has_run or entry.step == "changes" or entry.is_suspended or tracked.hold:
+        return set()
+    files = single_files_of(entry.workload["content"])
+    if shares_of(entry.workload["content"]):  # only its node knows which of them are files
+        files.update(_read_data(entry).get("shared_files", ()))
+    if not files:
+        return set()
+    needs = {name_of(other.latest["content"]): needs_of(other.latest["content"]) for other in siblings}
+    awaited = list_awaited_jobs(name_of(tracked.latest["content"]), needs)
+    jobs = set()
+    for other in siblings:
+        content = other.latest["content"]
+        if name_of(content) not in awaited or other.hold or is_stopped(content):
+            continue
+        is_changed = has_new_version(other) or (entry.step == "waits" and other.entry.asked == entry.asked)
+        if is_changed and files & (single_files_of(content) | shares_of(content)):
+            jobs.add(name_of(content))
+    return jobs
+
+
 def hold_back(
-    workload: Workload, siblings: Sequence[TrackedWorkload], leaving: Collection[str], *, has_run: bool
+    workload: Workload,
+    siblings: Sequence[TrackedWorkload],
+    leaving: Collection[str],
+    jobs: Collection[str],
+    *,
+    has_run: bool,
 ) -> None:
     """Raise `InProgress` while a new version has to wait for its siblings, and `RuntimeError` if it cannot start.
 
     ``leaving`` has the ids of the workloads that are being deleted. ``has_run`` says whether an earlier version runs.
+    ``jobs`` are those that it stops for. If it is such a job itself, this stops the services that give way to it.
     """
     if is_backup(workload.content):  # the others may be waiting for its restore
         return
@@ -56,7 +105,11 @@ def hold_back(
         _wait_for_dependents(workload, staying)
         return
     _wait_for_earlier_users(workload, siblings, leaving)
-    _wait_for_dependencies(workload, staying, has_run=has_run)
+    needs = {**needs_of(workload.content), **dict.fromkeys(jobs, _COMPLETED)}
+    _wait_for_dependencies(workload, needs, staying, has_run=has_run)
+    for other in staying:
+        if name_of(workload.content) in other.gives_way_to:
+            other.give_way()
 
 
 def _wait_for_dependents(workload: Workload, siblings: Iterable[TrackedWorkload]) -> None:
@@ -102,15 +155,16 @@ def _volumes_being_released(entry: JournalEntry) -> set[str]:
     return set() if may_wait else before - after
 
 
-def _wait_for_dependencies(workload: Workload, siblings: Iterable[TrackedWorkload], *, has_run: bool) -> None:
-    """Wait until the containers of ``depends_on`` have finished their own changes."""
-    needs = needs_of(workload.content)
+def _wait_for_dependencies(
+    workload: Workload, needs: Mapping[str, str], siblings: Iterable[TrackedWorkload], *, has_run: bool
+) -> None:
+    """Wait until the containers that it ``needs`` have finished their own changes."""
     for other in siblings:
         name = name_of(other.latest["content"])
         if name not in needs:
             continue
         entry = other.entry
-        is_job = needs[name] == "service_completed_successfully"
+        is_job = needs[name] == _COMPLETED
         is_late = read_reported_phase(entry) == "late"  # it runs on, and may be migrating
         if entry.step or (has_run and (is_late or not other.is_settled)):
             raise InProgress(f"waiting for {name}")
@@ -119,12 +173,13 @@ def _wait_for_dependencies(workload: Workload, siblings: Iterable[TrackedWorkloa
             raise RuntimeError(f"it depends on {name}, whose new version failed")
         if has_run and other.phase is not Phase.RUNNING:
             raise RuntimeError(f"it depends on {name}, which does not run")
-        if has_run and is_job and not _is_done(entry):
+        if has_run and is_job and not _read_data(entry).get("done"):
             if is_stopped(other.latest["content"]):
                 raise RuntimeError(f"it depends on {name}, which is stopped")
             raise InProgress(f"waiting for {name} to complete")
 
 
-def _is_done(entry: JournalEntry) -> bool:
+def _read_data(entry: JournalEntry) -> Mapping[str, Any]:
+    """Return the data of a container's last result."""
     data = json.loads(entry.data_json or "null")
-    return isinstance(data, dict) and bool(data.get("done"))
+    return data if isinstance(data, dict) else {}

@@ -16,7 +16,7 @@ def prepare_together(
 
     A revision that only adds containers puts nothing at risk, so these start one by one, as in a new reservation.
     """
-    changing = [tracked for tracked in staying if _has_new_version(tracked)]
+    changing = [tracked for tracked in staying if has_new_version(tracked)]
     if not (has_removals or any(tracked.entry.has_run for tracked in changing)):
         return
     for tracked in changing:
@@ -49,7 +49,8 @@ def has_not_begun(revision: int, staying: Sequence[TrackedWorkload]) -> bool:
     return False
 
 
-def _has_new_version(tracked: TrackedWorkload) -> bool:
+def has_new_version(tracked: TrackedWorkload) -> bool:
+    """Return whether a revision adds or changes a container, and that has no outcome yet."""
     entry = tracked.entry
     if entry.state == "deleted" or entry.is_suspended or entry.cancellation or not entry.is_verified:
         return False

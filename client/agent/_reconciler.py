@@ -8,7 +8,7 @@ from ...rules import with_fields
 from ...schema import to_dict
 from ._content import is_backup
 from ._journal import JournalEntry
-from ._ordering import hold_back, in_processing_order
+from ._ordering import hold_back, in_processing_order, list_jobs_on_files
 from ._preparing import has_not_begun, prepare_together
 from ._reports import Reports, logger
 from ._types import Callbacks, InProgress, Workload, error_message, reservation_of, revision_of, workload_from
@@ -76,8 +76,11 @@ class Reconciler:
         shrinking = {reservation_of(gwid) for gwid in self._leaving}
         for tracked in self._tracked.values():
             tracked.hold = None
+            tracked.gives_way_to = set()
         for reservation_id, workloads in staying.items():
             prepare_together(workloads, self._callbacks.before_changes, has_removals=reservation_id in shrinking)
+            for tracked in workloads:
+                tracked.gives_way_to = list_jobs_on_files(tracked, workloads)
         for gwid, workload in list(self._new_hosts.items()):
             if not has_not_begun(revision_of(workload.content, "current"), staying[reservation_of(gwid)]):
                 self._update_hosts(self._tracked[gwid], workload.content.get("hosts"))
@@ -262,7 +265,8 @@ class Reconciler:
         others = [each for each in self._tracked.values() if each.gwid != workload.workload_id]
         siblings = [each for each in others if reservation_of(each.gwid) == reservation_id]
         siblings = [each for each in siblings if not each.is_waiting_for_image]  # that can take for ever
-        hold_back(workload, siblings, self._leaving, has_run=has_run)
+        jobs = self._tracked[workload.workload_id].gives_way_to
+        hold_back(workload, siblings, self._leaving, jobs, has_run=has_run)
 
 
 def _without_suspension(workload: Workload) -> Workload:

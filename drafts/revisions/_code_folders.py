@@ -11,6 +11,8 @@ from shlex import quote
 from ...errors import Conflict, WorkloadManagerError, printable
 from ...rules import DataChange, format_gwid, report_of
 from ...rules.hosting._data_copies import HOW_TO_KEEP
+from ...rules.hosting._data_layout import LOG_SUFFIXES
+from ...rules.hosting._signed_text import DELETE_LOGS, append_field
 from ...schema import brief
 from ._propose import DELETE_DATA, Change
 
@@ -23,6 +25,12 @@ ListWritten = Callable[[str, str, tuple[str, ...]], Sequence[str]]
 def select_workloads(delete_data: Iterable[str]) -> list[str]:
     """Return the entries that name a whole workload, and not ``SERVICE:FOLDER``."""
     return [text for text in delete_data if ":/" not in text]
+
+
+def allow_deleting_logs(change: Change, delete_data: Iterable[str]) -> Change:
+    """Return a change that tells its node which logs can go. Only that sees whether a program leaves one behind."""
+    labels = sorted({text.strip() for text in delete_data if ":/" in text and text.strip().endswith(LOG_SUFFIXES)})
+    return replace(change, text=append_field(change.text, DELETE_LOGS, labels)) if change.text else change
 
 
 def inspect_code_folders(change: Change, list_written: ListWritten) -> Change:

@@ -27,7 +27,7 @@ from ...rules import (
     parse_gwid,
     workloads_of,
 )
-from ...rules.hosting._signed_text import read_awaits_data, read_name, read_needs_snapshot
+from ...rules.hosting._signed_text import read_awaits_data, read_deleted_logs, read_name, read_needs_snapshot
 from ...rules.hosting._uploads import find_code_volume, list_uploaded_digests
 from ..system._tasks import Task, Tasks
 from ..system._workload import LocalWorkload
@@ -51,6 +51,7 @@ class Revision:
     name: str  # of the app
     awaits_data: bool
     needs_snapshot: int  # the revision that must not go on without one
+    deleted_logs: frozenset[str]  # those of databases that it may delete, as SERVICE:PATH in lower case
     arrived: float = field(default_factory=time.monotonic)
 
 
@@ -75,11 +76,18 @@ def read_revision(text: Text, case: Case) -> Revision:
     code_id = format_gwid(case.reservation.id, code.workload_id) if code else ""
     published = frozenset((format_gwid(case.reservation.id, site.workload_id), site.port) for site in case.terms.sites)
     uploads = list_uploaded_digests(data)
-    name = read_name(text.json)
-    awaits_data = bool(read_awaits_data(text.json))
-    needs_snapshot = read_needs_snapshot(text.json)
     return Revision(
-        text, services, backup_id, backup.restore, code_id, uploads, published, name, awaits_data, needs_snapshot
+        text,
+        services,
+        backup_id,
+        backup.restore,
+        code_id,
+        uploads,
+        published,
+        name=read_name(text.json),
+        awaits_data=bool(read_awaits_data(text.json)),
+        needs_snapshot=read_needs_snapshot(text.json),
+        deleted_logs=read_deleted_logs(text.json),
     )
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import msgspec
 
 from ...client import InProgress
+from ...client.agent._ordering import list_awaited_jobs
 from ...rules import Case
 from ...rules.hosting._uploads import CODE_REPORT
 from ..system._tasks import State, Task, Tasks
@@ -107,6 +108,18 @@ class Apps:
         """Return whether the app of a workload is moving in."""
         app = self.find(workload)
         return app is not None and app.revision.awaits_data
+
+    def list_awaited_jobs(self, workload: LocalWorkload) -> set[str]:
+        """Return the names of the jobs that a container waits for, in its own version or in the current revision."""
+        app = self.find(workload)
+        needs = {options.name: options.depends_on for options in app.revision.services.values()} if app else {}
+        name = workload.options.name
+        return list_awaited_jobs(name, {**needs, name: {**workload.options.depends_on, **needs.get(name, {})}})
+
+    def get_deleted_logs(self, workload: LocalWorkload) -> Collection[str]:
+        """Return the logs of databases that the current revision of a workload's app may delete."""
+        app = self.find(workload)
+        return app.revision.deleted_logs if app else ()
 
     def hold_change(self, workload: LocalWorkload) -> None:
         """Raise `InProgress` while a new version waits for a restore, and `RuntimeError` if they fail together."""

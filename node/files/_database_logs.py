@@ -1,22 +1,26 @@
-"""Keeps SQLite's logs together with a database that is a single file (``docs/reference/containers.md``).
+"""Keeps the logs of a database together with it, if it is a mounted file (``docs/reference/containers.md``).
 
     resting in the file's volume  →  `lend`, just before a program starts  →  beside the mount point
                                   ←  `collect`, before that place goes     ←
 
 The logs are complete in their new place before a record says so, and leave the old one only after that. So each step
 can be repeated after a crash. A snapshot gets copies of the logs that are lent, and a restore discards those.
+The logs of a shared file rest in a folder of the node, and are in no snapshot.
 """
 
 import errno
 import logging
 import os
 import posixpath
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from shlex import quote
+from typing import Protocol
 
-from ...rules.hosting._data_layout import SINGLE_FILE
+from ...rules.hosting._data_layout import SINGLE_FILE, find_mountpoint
+from ..containers._arguments import normal_path
 from ..containers._dependencies import Dependencies, missing_volume
 from ..containers._volume_populate import open_folder, path_to
 from ..system._disks import bypass_mount, is_pooled, mount_disk
@@ -24,21 +28,25 @@ from ..system._podman import ContainerState
 from ..system._pool import MAKE_ROOM
 from ..system._proc import find_proc_folder
 from ..system._tasks import Task
-from ..system._workload import LocalWorkload
+from ..system._workload import LocalWorkload, Record
+from ._copies import load_copies
+from ._files_beside import find_logs_of_copies
 from ._loans import (
     Loan,
     LogPlace,
     adopt_loans,
+    adopt_shared_files,
     change_loans,
     find_own_home,
     list_databases,
+    list_files_with_logs,
     load_loans,
     locate_logs,
     name_service,
     resolve_path,
 )
 from ._log_files import OpenLogs, open_logs, remove_logs, rename_logs, write_logs
-from ._resting_logs import RestingLogs, open_resting_logs
+from ._resting_logs import RestingLogs, open_resting_logs, open_shared_logs
 from ._shares import Shares
 
 logger = logging.getLogger(__name__)
@@ -47,21 +55,34 @@ _COVERED = ".covered"  # follows the name of a database in those of its logs, wh
 _MAX_IN_MEMORY = 256  # MiB of logs that the node copies into a container's tmpfs; its limit does not count them
 
 
+class Revisions(Protocol):
+    """What the signed text of a container's app says."""
+
+    def awaits_data(self, workload: LocalWorkload) -> bool: ...
+
+    def list_awaited_jobs(self, workload: LocalWorkload) -> set[str]: ...
+
+    def get_deleted_logs(self, workload: LocalWorkload) -> Collection[str]: ...
+
+
 @dataclass(frozen=True, slots=True)
 class DatabaseLogs:
-    """The logs of all single files on a node. Methods that take a task run in its thread, while it has no program."""
+    """The logs of all mounted files on a node. Methods that take a task run in its thread, while it has no program."""
 
     _dependencies: Dependencies
     _shares: Shares
     _root_size: int  # bytes
-    _awaits_data: Callable[[LocalWorkload], bool]  # whether its app is moving in, so that its volumes can be refilled
+    _shared_logs: Path  # the folder in which those of shared files rest
+    _revisions: Revisions
     _held: dict[tuple[str, LogPlace], int] = field(default_factory=dict)  # an open tmpfs outlives its container
 
     def find(self, workload: LocalWorkload, state: ContainerState) -> None:
         """Bring the logs of a container within reach, as a new agent or a new boot has to."""
         pid = state.pid if state.status != "exited" and not state.has_stale_pids() else 0
         try:
-            adopt_loans(workload, pid if state.since == workload.since else 0)
+            own_pid = pid if state.since == workload.since else 0
+            adopt_loans(workload, own_pid)
+            adopt_shared_files(workload, own_pid)
             for target, loan in load_loans(workload).items():
                 mount_disk(workload.folder, self._root_size, workload.uid_base)
                 if pid and loan.place.kind == "tmpfs" and (workload.name, loan.place) not in self._held:
@@ -74,13 +95,47 @@ class DatabaseLogs:
         """Wait for the volumes that the logs of a container return to, or are on."""
         loans = load_loans(task.workload).values()
         outer = [loan.place.home for loan in loans if loan.place.kind == "volume"]
-        if loans:
-            self._dependencies.wait_for_volumes(task, [*(loan.volume for loan in loans), *outer])
+        if volumes := [*(loan.volume for loan in loans if not loan.is_shared_file), *outer]:
+            self._dependencies.wait_for_volumes(task, volumes)
+
+    def check_left_behind(self, task: Task, record: Record) -> None:
+        """Refuse a new version that would lose a log which the last program has left, unless its customer agrees.
+
+        That log lies beside a copy, or belongs to a shared file that this version does not mount as a file.
+        """
+        workload = task.workload
+        if record.is_prepared or any(since > workload.since for since in workload.records()):  # it is going back
+            return
+        mounted = list_files_with_logs(workload).values()
+        leaving = {
+            target: loan
+            for target, loan in load_loans(workload).items()
+            if loan.is_shared_file and loan.volume not in mounted
+        }
+        logs = _list_lost_logs_of_copies(workload, record)
+        for target, loan in leaving.items():
+            logs += [target + suffix for suffix in self._list_suffixes(task, loan)]
+        labels = {log: f"{name_service(workload)}:{log}" for log in logs}
+        agreed = self._revisions.get_deleted_logs(workload)
+        if missing := {log: label for log, label in labels.items() if label.lower() not in agreed}:
+            flags = " ".join(f"--delete-data {quote(label)}" for label in missing.values())
+            raise RuntimeError(
+                f"its program has left {' and '.join(missing)} with the latest rows of a database, and this change "
+                "would lose them; to keep them, empty that log while the app is idle, as with SQLite's "
+                f"pragma wal_checkpoint(truncate), and try again; to go on without them, give {flags}"
+            )
+        for target, loan in leaving.items():
+            if self._list_suffixes(task, loan):
+                self._collect(task, target, loan)
+                with open_shared_logs(self._shared_logs, loan.volume) as resting:
+                    resting.drop()
 
     def collect_displaced(self, task: Task) -> None:
         """Collect the logs that this version of a container would not find where they are."""
         workload = task.workload
-        databases = list_databases(workload)
+        databases = list_files_with_logs(workload)
+        is_stopped = workload.options.stopped and not workload.is_suspended
+        may_give_way = is_stopped and self._revisions.list_awaited_jobs(workload)  # then such a job needs them
         if databases:
             with change_loans(workload):  # from now on, it is not taken for a container of release 0.20
                 pass
@@ -88,7 +143,7 @@ class DatabaseLogs:
             place = loan.place
             is_same_root = place.kind == "root" and place.home == str(workload.since)
             is_same_mount = place.kind != "tmpfs" and databases.get(target) == loan.volume
-            if not (is_same_root or (is_same_mount and locate_logs(workload, target) == place)):
+            if may_give_way or not (is_same_root or (is_same_mount and locate_logs(workload, target) == place)):
                 self._collect(task, target, loan)
 
     def try_to_collect(self, task: Task, *, only_volatile: bool = False) -> None:
@@ -106,23 +161,24 @@ class DatabaseLogs:
     def lend(self, task: Task, pid: int) -> None:
         """Give a container the logs of its single files. Its first process has its mounts, and waits for its start."""
         workload = task.workload
-        if self._awaits_data(workload):
+        if self._revisions.awaits_data(workload):  # its volumes can still be refilled
             return
-        for target, gwid in list_databases(workload).items():
+        for target, gwid in list_files_with_logs(workload).items():
             place = locate_logs(workload, target, pid)
             loan = load_loans(workload).get(target)
             if loan and (loan.volume, loan.place) != (gwid, place):
                 self._collect(task, target, loan)
-            volume = self._dependencies.find_volume(workload.customer, gwid)
-            if volume is None:
+            loan = Loan(gwid, place, (name_service(workload), target))
+            home = self._find_resting_logs(workload, loan)
+            if home is None:
                 raise RuntimeError(missing_volume(gwid))
             with (
                 _explaining(workload, f"the log of {target} cannot be put beside it"),
                 task.copying(),
-                open_resting_logs(volume) as resting,
+                home as resting,
                 _open_beside(pid, target) as beside,
             ):
-                self._lend(task, target, Loan(gwid, place, (name_service(workload), target)), resting, beside)
+                self._lend(task, target, loan, resting, beside)
 
     @contextmanager
     def open_copies(self, users: Sequence[LocalWorkload], volumes: Mapping[str, Path]) -> Iterator[Callable[[], None]]:
@@ -163,6 +219,28 @@ class DatabaseLogs:
             with open_resting_logs(volume) as resting:
                 resting.drop_copies()
 
+    def _find_resting_logs(self, workload: LocalWorkload, loan: Loan) -> AbstractContextManager[RestingLogs] | None:
+        """Return what opens the place where some logs rest; None if that is a volume which is gone."""
+        if loan.is_shared_file:
+            return open_shared_logs(self._shared_logs, loan.volume)
+        volume = self._dependencies.find_volume(workload.customer, loan.volume)
+        return open_resting_logs(volume) if volume else None
+
+    def _list_suffixes(self, task: Task, loan: Loan) -> list[str]:
+        """Return those of the logs of a shared file that no other container has, whether they are lent or at rest."""
+        if self._is_shared(task, loan):
+            return []
+        with (
+            open_shared_logs(self._shared_logs, loan.volume) as resting,
+            self._open_place(task.workload, loan.place) as folder,
+            open_logs(folder, loan.place.name) as lent,
+        ):
+            resting.drop_copies()
+            note = resting.read_note()
+            is_own = note is not None and (note.service, note.path) == loan.owner
+            with open_logs(resting.folder if is_own else None, SINGLE_FILE) as at_rest:
+                return sorted({*lent, *at_rest})
+
     def _lend(self, task: Task, target: str, loan: Loan, resting: RestingLogs, beside: int) -> None:
         workload = task.workload
         place = loan.place
@@ -179,10 +257,9 @@ class DatabaseLogs:
         if place.kind == "tmpfs" and (workload.name, place) not in self._held:
             self._held[workload.name, place] = os.dup(beside)
         with change_loans(workload) as loans:
-            loans[target] = Loan(loan.volume, place, owner or loan.owner)
+            loans[target] = Loan(loan.volume, place, owner or loan.owner, resting.has_lost_logs)
         if logs:
-            resting.make_copies()
-            resting.drop_copies()
+            resting.drop()
 
     def _clear(self, task: Task, loan: Loan, resting: RestingLogs, beside: int) -> None:
         """Take the logs of another database out of a new place. Those on a volume come and go with this one."""
@@ -206,10 +283,10 @@ class DatabaseLogs:
             workload = other.workload
             if name_service(workload) != note.service or other.deletes or (other.result_data or {}).get("done"):
                 continue
-            targets = [target for target, gwid in list_databases(workload).items() if gwid == loan.volume]
+            targets = [target for target, gwid in list_files_with_logs(workload).items() if gwid == loan.volume]
             if not targets or (other is task and note.path not in targets):
                 continue
-            if workload.options.depends_on.get(loan.owner[0]) == "service_completed_successfully":
+            if loan.owner[0] in self._revisions.list_awaited_jobs(workload):
                 return note.service, note.path
             if not (loan.place.is_common and any(locate_logs(workload, path) == loan.place for path in targets)):
                 return None
@@ -225,13 +302,13 @@ class DatabaseLogs:
         """Move the logs of one file into its volume. Those of a volume that is deleted are only removed."""
         workload = task.workload
         name = loan.place.name
-        volume = self._dependencies.find_volume(workload.customer, loan.volume)
-        if volume is None and loan.volume in list_databases(workload).values() and not task.deletes:
+        home = self._find_resting_logs(workload, loan)
+        if home is None and loan.volume in list_databases(workload).values() and not task.deletes:
             raise RuntimeError(missing_volume(loan.volume))
         with (
             _explaining(workload, f"the log of {target} cannot be saved in its volume"),
             task.copying(),
-            open_resting_logs(volume) if volume else nullcontext() as resting,
+            home or nullcontext() as resting,
             self._open_place(workload, loan.place) as folder,
         ):
             if folder is None or self._is_shared(task, loan):
@@ -240,6 +317,7 @@ class DatabaseLogs:
             if resting:
                 resting.drop_copies()
                 with open_logs(folder, name) as logs:
+                    resting.set_older_aside(logs, workload.uid_base)
                     if resting.store_copies(logs, loan.owner, workload.uid_base):
                         resting.make_real()
             remove_logs(folder, name)
@@ -302,10 +380,24 @@ class DatabaseLogs:
         return bypass_mount(disk) / find_own_home(workload, place).relative_to(disk)
 
 
+def _list_lost_logs_of_copies(workload: LocalWorkload, record: Record) -> list[str]:
+    """Return the logs that the last version has beside its copied files, and that go with its root file system.
+
+    Those in a copied folder are left out, as the plan names that. So are those whose folder moves to a volume.
+    """
+    copies = load_copies(workload)
+    earlier = workload.at(copies.since).load_record()
+    if earlier is None or earlier.fingerprint == record.fingerprint:  # then this version takes that root over
+        return []
+    homes = [*copies.folders, *(normal_path(mount["mountpoint"]) for mount in workload.spec["volumes"])]
+    logs = [log for beside in find_logs_of_copies(workload).values() for log in beside]
+    return [log for log in logs if not find_mountpoint(homes, posixpath.dirname(log))]
+
+
 def _check_memory(workload: LocalWorkload, target: str, logs: OpenLogs) -> None:
     """Refuse the logs of a file that would take more than their share of the memory for all logs of a container."""
     allowed = min(workload.limits.memory // 2 or _MAX_IN_MEMORY, _MAX_IN_MEMORY) * 2**20
-    if sum(os.fstat(log).st_size for log in logs.values()) > allowed // len(list_databases(workload)):
+    if sum(os.fstat(log).st_size for log in logs.values()) > allowed // len(list_files_with_logs(workload)):
         raise RuntimeError(f"the log of {target} is too large for a tmpfs; mount the file in another folder")
 
 

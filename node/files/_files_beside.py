@@ -1,4 +1,4 @@
-"""Finds the other files that a program keeps beside its single files. They are in no backup."""
+"""Finds the other files that a program keeps beside its single files and its copies. They are in no backup."""
 
 import os
 import posixpath
@@ -11,7 +11,9 @@ from ...errors import printable
 from ...rules.hosting._data_layout import LOG_SUFFIXES
 from ..containers._volume_populate import open_folder, path_to
 from ..system._workload import LocalWorkload
+from ._copies import load_copies
 from ._loans import find_own_home, load_loans
+from ._log_files import open_logs
 from ._written import has_data
 
 _MAX_NAMED = 8  # other files beside one database
@@ -47,12 +49,25 @@ def forget_files_beside(workload: LocalWorkload) -> None:
         _held.pop((workload.folder, workload.since), None)
 
 
+def find_logs_of_copies(workload: LocalWorkload) -> dict[str, list[str]]:
+    """Return the logs of databases in the root of the version that was created last, by the copies they belong to."""
+    copies = load_copies(workload)
+    root = workload.at(copies.since).root_folders["UpperDir"]
+    found = {}
+    for copy in copies.mounted:
+        parent, name = posixpath.split(copy.path)
+        with suppress(OSError), open_folder(root, parent) as folder, open_logs(folder, name) as logs:
+            if logs:
+                found[copy.path] = [copy.path + suffix for suffix in logs]
+    return found
+
+
 def _search(workload: LocalWorkload) -> list[str]:
     """Return those that a container has written to its root file system."""
     found = set[str]()
     for loan in load_loans(workload).values():
         place = loan.place
-        if place.kind != "root":
+        if place.kind != "root" or loan.is_shared_file:
             continue
         with suppress(OSError), open_folder(find_own_home(workload, place), place.folder) as folder:
             with os.scandir(folder) as entries:

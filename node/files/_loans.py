@@ -1,4 +1,4 @@
-"""Where the logs of a container's single files are while it has them. ``loans.json`` beside its disk records that.
+"""Where the logs of a container's single files and shared files are while it has them. ``loans.json`` records that.
 
 SQLite keeps its log beside the mount point of its database. So the log is on whatever has the folder of that.
 """
@@ -56,9 +56,14 @@ class LogPlace(msgspec.Struct, frozen=True):
 class Loan(msgspec.Struct, frozen=True):
     """The logs of one single file, which a container may have. It is stored as JSON: do not rename its fields."""
 
-    volume: str  # of the file
+    volume: str  # of the file; for a shared file, its path on the node
     place: LogPlace
     owner: tuple[str, str]  # the service and the path whose logs they are; a job only borrows those of a service
+    has_lost_logs: bool = False  # whether others were set aside in the days before
+
+    @property
+    def is_shared_file(self) -> bool:
+        return self.volume.startswith("/")
 
 
 def list_databases(workload: LocalWorkload) -> dict[str, str]:
@@ -66,20 +71,42 @@ def list_databases(workload: LocalWorkload) -> dict[str, str]:
 
     A file whose log is mounted, too, is left out: that log has its home, and replacing it would detach its mount.
     """
-    options = workload.options
-    writable = list_single_files(options) - set(map(normal_path, options.read_only))
-    mounts = {normal_path(each["mountpoint"]): each["volume_id"] for each in workload.spec.get("volumes", ())}
-    mountpoints = {*mounts, *map(normal_path, options.folders)}
+    files = list_single_files(workload.options)
     return {
-        path: gwid
-        for path, gwid in mounts.items()
-        if path in writable and _has_short_name(path)
-        if mountpoints.isdisjoint(path + suffix for suffix in LOG_SUFFIXES)
+        path: gwid for path, gwid in _list_volumes(workload).items() if path in files and _takes_logs(workload, path)
     }
 
 
-def _has_short_name(path: str) -> bool:
-    return len(os.fsencode(posixpath.basename(path))) <= _MAX_NAME
+def list_shared_files(workload: LocalWorkload) -> dict[str, str]:
+    """Return the files of the node that a container can write to, by mount point, unless it has their folders, too."""
+    shares = {normal_path(path): source for path, source in workload.options.folders.items()}
+    lent = {loan.volume for loan in load_loans(workload).values()} if shares else ()  # their disk can be missing
+    files = {}
+    for path, source in shares.items():
+        outer = find_mountpoint(shares, posixpath.dirname(path))
+        is_in_its_folder = outer and Path(shares[outer], posixpath.relpath(path, outer)) == Path(source)
+        is_file = source in lent or os.path.isfile(source)  # noqa: PTH113 - it raises no error
+        if is_file and not is_in_its_folder and _takes_logs(workload, path):
+            files[path] = source
+    return files
+
+
+def list_files_with_logs(workload: LocalWorkload) -> dict[str, str]:
+    """Return all files whose logs a container is lent, by mount point, each with its `Loan.volume`."""
+    return list_databases(workload) | list_shared_files(workload)
+
+
+def _list_volumes(workload: LocalWorkload) -> dict[str, str]:
+    return {normal_path(mount["mountpoint"]): mount["volume_id"] for mount in workload.spec.get("volumes", ())}
+
+
+def _takes_logs(workload: LocalWorkload, path: str) -> bool:
+    """Return whether a mounted file is writable, and the node can put logs beside it."""
+    options = workload.options
+    if path in map(normal_path, options.read_only) or len(os.fsencode(posixpath.basename(path))) > _MAX_NAME:
+        return False
+    mountpoints = {*_list_volumes(workload), *map(normal_path, options.folders)}
+    return mountpoints.isdisjoint(path + suffix for suffix in LOG_SUFFIXES)
 
 
 def name_service(workload: LocalWorkload) -> str:
@@ -157,6 +184,17 @@ def adopt_loans(workload: LocalWorkload, pid: int = 0) -> None:
         with change_loans(workload) as loans:
             for target, gwid in databases.items():
                 loans[target] = Loan(gwid, locate_logs(workload, target, pid), (name_service(workload), target))
+
+
+def adopt_shared_files(workload: LocalWorkload, pid: int = 0) -> None:
+    """Record the logs of the shared files of the version that was created last. Release 0.21 has not lent them."""
+    files = list_shared_files(workload)
+    is_prepared = (workload.load_record() or Record()).is_prepared
+    if not (files and is_prepared and load_copies(workload).since == workload.since):
+        return
+    with change_loans(workload) as loans:
+        for target in files.keys() - loans.keys():
+            loans[target] = Loan(files[target], locate_logs(workload, target, pid), (name_service(workload), target))
 
 
 def list_roots_with_logs(workload: LocalWorkload) -> set[int]:

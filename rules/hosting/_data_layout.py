@@ -12,8 +12,8 @@ Layout = Mapping[str, str]
 """The home of each mount point: the id of a volume, or for a kept ``VOLUME`` folder the mount point itself."""
 SINGLE_FILE = "file"
 """The name of the file in a volume that is mounted with ``single_files``."""
-LOG_SUFFIXES = ("-wal", "-journal")
-"""The ends of the names of SQLite's logs. Beside a `SINGLE_FILE`, they belong to it."""
+LOG_SUFFIXES = ("-wal", "-journal", ".wal")
+"""The ends of the names of the logs of SQLite and DuckDB. Beside a `SINGLE_FILE`, they belong to it."""
 LOG_NOTE = "file-log.json"
 """The name of the `LogNote` in the volume of a `SINGLE_FILE`."""
 LOGS_FEATURE = "database_logs"

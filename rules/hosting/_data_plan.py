@@ -24,6 +24,11 @@ from ._registries import program_of
 
 _POSTGRES = re.compile(r"docker://docker\.io/library/postgres:(?:([0-9]+)|latest|alpine).*")
 _SHARED_INSTEAD = "a folder of the server takes its place"
+LOG_STAYS_BEHIND = (
+    "lacks its latest rows, if it is a database that its program does not close. The node keeps that log, "
+    "and gives it to the next service that mounts this file"
+)
+"""What becomes of a shared file whose container is deleted, as the reason of a `DataChange`."""
 _POSTGRES_MOVED_IN = 18  # the version whose image has its ``VOLUME`` one folder higher
 
 Fate = Literal["moved", "at risk", "unmounted", "abandoned", "deleted", "discarded"]
@@ -213,6 +218,9 @@ def _plan_removal(revising: Revising, container: _Container, inspected: Inspecte
     for path in container.report.own_data:
         yield container.describe(path, "deleted", "is deleted for good with its container, as it is on no volume")
     remaining = [ref for ref in revising.after if ref.is_service]
+    shared = {source for ref in remaining for source in _get_options(ref).folders.values()}
+    for source in sorted({*container.report.shared_files} - shared):
+        yield container.describe(source, "at risk", LOG_STAYS_BEHIND)
     mounted = {gwid for ref in remaining for gwid in revising.list_mounts(ref).values()}
     for path, gwid in container.mounts.items():
         if gwid not in mounted:

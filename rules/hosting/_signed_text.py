@@ -6,7 +6,7 @@ The models keep their md5, so newer fields travel only in the JSON text that the
 - ``options``, whose entries `read_options` reads
 - ``publish``, whose entries `read_sites` reads
 - ``share`` and ``missing_folders``, which are a `Sharing`
-- ``prices``, ``grace``, ``kept``, ``replaces``, ``resume``, ``awaits_data`` and ``needs_snapshot``
+- ``prices``, ``grace``, ``kept``, ``replaces``, ``resume``, ``awaits_data``, ``needs_snapshot`` and ``delete_logs``
 
 ``docs/reference/registration.md`` describes them.
 """
@@ -32,6 +32,7 @@ DIFFERS_FROM_JSON = "differs from the json text, which is signed; leave out json
 MAX_DEVICE_NAME = 60
 AWAITS_DATA = "awaits_data"
 NEEDS_SNAPSHOT = "needs_snapshot"
+DELETE_LOGS = "delete_logs"
 
 _LISTS: Mapping[str, Callable[[object], tuple[Any, list[Problem]]]] = {"options": read_options, "publish": read_sites}
 _IN_DATA = ("name", "grace", "replaces", *_LISTS)  # clients can send these in ``data_reservation``, too
@@ -175,6 +176,14 @@ def read_needs_snapshot(json: str) -> int:
     """Return the revision that a text forbids to go on without a snapshot; 0 if it names none."""
     value = parse_json_object(json, "json").get(NEEDS_SNAPSHOT) if NEEDS_SNAPSHOT in json else 0
     return value if type(value) is int else 0
+
+
+def read_deleted_logs(json: str) -> frozenset[str]:
+    """Return the logs of databases that a revision may delete, each as ``SERVICE:PATH`` in lower case."""
+    listed = parse_json_object(json, "json").get(DELETE_LOGS) if DELETE_LOGS in json else None
+    if not isinstance(listed, list):
+        return frozenset()
+    return frozenset(label.lower() for label in listed if isinstance(label, str))
 
 
 def read_sharing(json: str) -> Sharing:

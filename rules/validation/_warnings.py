@@ -205,6 +205,11 @@ def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
             yield _describe_conflict(f"{noun} {wording.label(case, placement.workload_id)}", conflict)
         if beside := report_of(result).written_beside:
             yield describe_files_beside(f"{noun} {wording.label(case, placement.workload_id)}", beside)
+        if lost := report_of(result).lost_logs:
+            yield (
+                f"{printable(brief(', '.join(lost), 200))} of {noun} {wording.label(case, placement.workload_id)} "
+                "may lack rows: it was written to without one of its logs, so its node has set that log aside"
+            )
 
 
 def _describe_conflict(who: str, conflict: FileConflict) -> str:

@@ -1,7 +1,7 @@
 """The order in which an agent starts, stops and deletes the containers of a reservation."""
 
 import pytest
-from support.revisions import App, container
+from support.revisions import FEATURES, App, container, offer_change
 
 from workloadmanager.client import InProgress, NodeAgent
 
@@ -47,10 +47,10 @@ class Machine:
 class Untouched(App):
     """An app whose web depends on its db, and for which only the agent works."""
 
-    def __init__(self, world):
+    def __init__(self, world, **changes):
         names = [{"workload_id": 3, "name": "db"}, {"workload_id": 4, "name": "web"}]
         names[1]["depends_on"] = {"db": "service_started"}
-        super().__init__(world, options=names)
+        super().__init__(world, options=names, **changes)
 
     def work(self):
         pass
@@ -94,3 +94,70 @@ def test_a_removed_container_is_not_started_again_and_keeps_others_off_its_volum
         assert "check db" not in machine.did
         machine.is_saving = False
         assert machine.run(agent) == ["delete web", "delete db", "deploy renamed"]
+
+
+class MigratingMachine(Machine):
+    """It tells a stop from a start, and its job ``db`` fails if ``is_failing``."""
+
+    def __init__(self):
+        super().__init__()
+        self.is_failing = False
+        self.running = set()
+
+    def deploy(self, workload):
+        options = workload.content.get("options", {})
+        if options.get("name") == "web" and options.get("stopped"):
+            self.note("stop", workload)
+            self.running.discard("web")
+        elif options.get("name") == "web":
+            self.note("deploy", workload)
+            self.running.add("web")
+        return {"done": options.get("name") == "db"}
+
+    def change(self, _earlier, workload):
+        self.note("start", workload)
+        if self.is_failing:
+            raise RuntimeError("it ended with code 3")
+        self.running.add(workload.content["options"]["name"])
+        return {"done": workload.content["options"]["name"] == "db"}
+
+    def check(self, workload):
+        is_web = workload.content.get("options", {}).get("name") == "web"
+        return "it is stopped" if is_web and "web" not in self.running else ""
+
+
+@pytest.mark.parametrize(
+    ("is_file", "changed", "is_failing", "steps"),
+    [
+        (True, (3, 4), False, ["stop web", "start db", "start web"]),
+        (True, (3,), False, ["stop web", "start db", "deploy web"]),
+        (True, (3, 4), True, ["stop web", "start db", "deploy web"]),
+        (True, (4,), False, ["start web"]),
+        (False, (3, 4), False, ["start db", "start web"]),
+    ],
+    ids=["both", "only the job", "failed job", "only the service", "folder"],
+)
+def test_a_service_stops_while_a_changed_job_writes_its_single_file(
+    world, tmp_path, is_file, changed, is_failing, steps
+):
+    machine = MigratingMachine()
+    world.new_node()
+    app = Untouched(world, name=f"app{world.orders}")
+    offer_change(world, world.north, [*FEATURES, "single_files"])
+    draft = app.draft()
+    for each in draft["containers"]:
+        each["volumes"] = [{"volume_id": "-2", "mountpoint": "/data"}]
+    job, web = draft["options"]
+    job["restart"] = "no"
+    web["depends_on"] = {"db": "service_completed_successfully"}
+    job["single_files"] = web["single_files"] = ["/data"] if is_file else []
+    with machine.agent(world, tmp_path / "journal") as agent:
+        machine.run(agent)
+        app.change(draft)
+        machine.run(agent)
+        draft = app.draft()
+        for options in draft["options"]:
+            options["attempt"] = int(options["workload_id"] in changed)
+        app.change(draft)
+        machine.is_failing = is_failing
+        assert machine.run(agent) == steps

@@ -176,6 +176,8 @@ class Node:
         data = {"image_digest": DIGEST, "stopped": is_stopped(content), "suspended": "suspended" in content}
         if is_uploaded(content["flist"]):
             data["image_digest"] = read_image_digest(content["flist"])
+        if files := [source for source in options.folders.values() if source.endswith(".db")]:
+            data["shared_files"] = files
         data["image_volumes"] = self.loose.get(options.name, [])
         if options.backup:
             data["backup"] = self._reports[content["reservation_id"], options.backup.to]

@@ -16,11 +16,12 @@ from support.machines.releases import command_of_release
 from support.machines.repositories import LOGIN, RestServer
 from support.waiting import until
 
-pytestmark = [pytest.mark.node, pytest.mark.long]
+pytestmark = pytest.mark.node
 
 DISKS = ("--root-size", "1GiB", "--image-space", "1GiB", "--cpu", "4", "--memory", "16GiB", "--ssd", "40GiB")
 POOL = pool_of("1GiB")
 SERVICE = "  {name}: {{image: example/{image}, command: {command}, user: '1000', volumes: {mounts}{more}}}\n"
+AWAITS_JOB = ", depends_on: {migrate: {condition: service_completed_successfully}}"
 
 
 class Notes:
@@ -52,16 +53,24 @@ class Notes:
         self.backup = f"--backup {RestServer(grid.add_host(9)).url('bucket')}"
         grid.laptop.environment |= LOGIN
 
-    def describe(self, name, mode="wal", path="/app/app.db", *, image="rows:1", mounts=(), more="", command=""):
-        """Add a writer to her file, or change it."""
+    def describe(
+        self, name, mode="wal", path="/app/app.db", *, image="rows:1", mounts=(), more="", command="", file=""
+    ):
+        """Add a writer to her file, or change it. ``file`` is the source of its database."""
         self.paths[name] = path
         self.acknowledged.setdefault(name, set())
-        self.describe_other(name, command or f"rows write {path} {mode}", [f"./{name}.db:{path}", *mounts], image, more)
+        mounts = [f"{file or f'./{name}.db'}:{path}", *mounts]
+        self.describe_other(name, command or f"rows write {path} {mode}", mounts, image, more)
 
     def describe_other(self, name, command, mounts, image="rows:1", more=""):
         self._services[name] = SERVICE.format(name=name, image=image, command=command, mounts=mounts, more=more)
         services = "".join(self._services.values())
         (self.home / "compose.yaml").write_text(f"name: choir\nservices:\n{services}volumes: {{files: }}\n")
+
+    def remove(self, name):
+        """Take a writer out of her file, with the next `describe`, and return its rows."""
+        del self.paths[name], self._services[name]
+        return self.acknowledged.pop(name)
 
     def inside(self, name, *command):
         return self.type(f"exec {self.name}/{name} -- {shlex.join(command)}")
@@ -120,6 +129,16 @@ class Notes:
         return {row.partition(".")[0] for row in self.list_rows(name)}
 
 
+def make_sharing_notes(here, sizes=POOL, program=COMMAND):
+    """Return her app on her own server, and the folder that this shares."""
+    share = here.folder / "media"
+    share.mkdir()
+    os.chown(share, 1000, 1000)
+    manager = here.world.manager
+    manager.farms_edit(farm_id=manager.directory.find_farm(here.farm).id, farmer_tid=here.world.alice.tid)
+    return Notes(here, sizes, "--owner-id", here.world.alice.tid, "--share", share, program=program), share
+
+
 def start_old_app(notes, program):
     """Let both kinds of writer run under Docker or podman, and kill them. The journal is hot by then."""
     old = OldHost(notes.grid, program)
@@ -137,6 +156,7 @@ def start_old_app(notes, program):
         acknowledged.update(old.run("logs", name).split())
 
 
+@pytest.mark.long
 def test_no_row_is_lost_by_moving_in_an_update_a_rollback_a_kill_a_move_or_any_kind_of_restore(grid):
     notes = Notes(grid(0))
     start_old_app(notes, "docker")
@@ -175,6 +195,7 @@ def test_no_row_is_lost_by_moving_in_an_update_a_rollback_a_kill_a_move_or_any_k
     notes.check_restored(before, after)
 
 
+@pytest.mark.long
 def test_the_logs_of_podman_move_in(grid):
     notes = Notes(grid(0))
     start_old_app(notes, "podman")
@@ -182,15 +203,11 @@ def test_the_logs_of_podman_move_in(grid):
     notes.check_printed()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("sizes", [POOL, DISKS], ids=["pool", "disks"])
 def test_a_log_in_any_place_is_restored_and_follows_its_file_to_another_path(grid, sizes):
     here = grid(0)
-    share = here.folder / "media"
-    share.mkdir()
-    os.chown(share, 1000, 1000)
-    manager = here.world.manager
-    manager.farms_edit(farm_id=manager.directory.find_farm(here.farm).id, farmer_tid=here.world.alice.tid)
-    notes = Notes(here, sizes, "--owner-id", here.world.alice.tid, "--share", share)
+    notes, share = make_sharing_notes(here, sizes)
     link = entry(type=tarfile.SYMTYPE, linkname="/app")
     here.registry.push("example/kept:1", application("sqlite").but(Volumes={"/app": {}}))
     here.registry.push("example/linked:1", application("sqlite").but({"/data": link, "/app": folder(mode=0o777)}))
@@ -213,6 +230,7 @@ def test_a_log_in_any_place_is_restored_and_follows_its_file_to_another_path(gri
     assert list(share.glob("*-wal")) == []
 
 
+@pytest.mark.long
 def test_a_log_survives_a_failed_update_a_stop_and_a_power_cut_and_neither_an_image_nor_a_neighbour_gets_between(grid):
     notes = Notes(grid(0), DISKS, "--trial-time", "5")
     notes.describe("web", more=", depends_on: [idle]")
@@ -243,6 +261,7 @@ def test_a_log_survives_a_failed_update_a_stop_and_a_power_cut_and_neither_an_im
     assert "app.db-wal" in notes.inside("web", "ls", "/app")
 
 
+@pytest.mark.long
 def test_no_row_is_lost_if_the_agent_is_killed_throughout_an_update_and_a_restore(grid):
     notes = Notes(grid(0), DISKS)
     programs = Programs(notes.node)
@@ -274,6 +293,7 @@ def test_no_row_is_lost_if_the_agent_is_killed_throughout_an_update_and_a_restor
     notes.check_restored(before, after)
 
 
+@pytest.mark.long
 def test_a_log_that_is_mounted_itself_keeps_its_rows_through_a_stop_an_update_and_a_restore(grid):
     notes = Notes(grid(0))
     mounts = [f"./web.db{suffix}:/app/app.db{suffix}" for suffix in ("-wal", "-shm")]
@@ -294,6 +314,7 @@ def test_a_log_that_is_mounted_itself_keeps_its_rows_through_a_stop_an_update_an
     notes.check_restored(before, after)
 
 
+@pytest.mark.long
 def test_a_file_and_a_folder_that_take_turns_at_one_path_each_keep_their_own_log(grid):
     notes = Notes(grid(0))
     histories = {"folder": set(), "file": set()}
@@ -307,6 +328,7 @@ def test_a_file_and_a_folder_that_take_turns_at_one_path_each_keep_their_own_log
         assert histories["folder"].isdisjoint(histories["file"])
 
 
+@pytest.mark.long
 def test_a_job_that_a_service_waits_for_sees_its_rows_and_a_full_pool_still_lets_them_into_a_snapshot(grid):
     notes = Notes(grid(0))
     count = "sh -c '! test -s app.db || rows list app.db'"
@@ -328,6 +350,7 @@ def test_a_job_that_a_service_waits_for_sees_its_rows_and_a_full_pool_still_lets
     notes.check()
 
 
+@pytest.mark.long
 def test_the_logs_of_containers_that_0_20_has_started_or_stopped_count_after_its_upgrade(grid, tmp_path):
     notes = Notes(grid(0), program=command_of_release("4c489b43", tmp_path))
     notes.describe("runs")
@@ -345,6 +368,7 @@ def test_the_logs_of_containers_that_0_20_has_started_or_stopped_count_after_its
     notes.check_restored(before, after)
 
 
+@pytest.mark.long
 def test_a_link_in_the_place_of_a_log_leads_to_nothing_of_the_node_and_other_files_are_named(grid):
     notes = Notes(grid(0))
     secret = notes.grid.folder / "secret"
@@ -358,3 +382,190 @@ def test_a_link_in_the_place_of_a_log_leads_to_nothing_of_the_node_and_other_fil
     notes.type("up --yes --force-recreate")
     assert notes.inside("web", "ls", "/app").split() == ["app.db"]
     assert secret.read_text() == "secret"
+
+
+def describe_migration(notes, file, table, then="true"):
+    """Give her file a job that adds a table to a database."""
+    command = f"""[sh, -c, "sqlite3 /app/app.db 'create table if not exists {table} (n)' && {then}"]"""
+    notes.describe_other("migrate", command, [f"{file}:/app/app.db"], more=", restart: 'no'")
+
+
+def list_tables(notes):
+    return set(notes.inside("web", "sqlite3", "-cmd", ".timeout 60000", "/app/app.db", ".tables").split())
+
+
+def make_database(share):
+    file = share / "app.db"
+    file.touch()
+    os.chown(file, 1000, 1000)
+    return file
+
+
+@pytest.mark.parametrize("is_shared", [False, pytest.param(True, marks=pytest.mark.long)], ids=["volume", "share"])
+def test_an_update_with_a_migration_job_keeps_both_the_rows_and_the_migration(grid, is_shared):
+    notes, share = make_sharing_notes(grid(0))
+    file = make_database(share) if is_shared else "./web.db"
+    notes.describe("web", file=file)
+    notes.type(f"up --yes --share {share}" if is_shared else "up --yes")
+    notes.check()
+    describe_migration(notes, file, "added")
+    notes.describe("web", file=file, image="rows:2", more=AWAITS_JOB)
+    notes.type("up --yes")
+    notes.check_printed()
+    assert "added" in list_tables(notes)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("mounts", [[], ["files:/app"]], ids=["root", "volume"])
+def test_a_service_comes_back_with_its_rows_after_a_job_that_changes_alone_fails_or_outlasts_the_agent(grid, mounts):
+    notes = Notes(grid(0))
+    describe_migration(notes, "./web.db", "first")
+    notes.describe("web", mounts=mounts, more=AWAITS_JOB)
+    notes.type("up --yes")
+    notes.check()
+    describe_migration(notes, "./web.db", "alone")
+    notes.type("up --yes")
+    notes.check_printed()
+    describe_migration(notes, "./web.db", "failed", "exit 3")
+    notes.describe("web", mounts=mounts, image="rows:2", more=AWAITS_JOB)
+    notes.type("up --yes", 1)
+    until(lambda: "it depends on migrate" in notes.type("ps"), "the return of the earlier version")
+    notes.check_printed()
+    describe_migration(notes, "./web.db", "slow", "echo migrating && sleep 8")
+    update = notes.grid.start_as_alice("up --yes")
+    until(lambda: "migrating" in notes.type("logs migrate"), "the job")
+    notes.node.restart_agent()
+    printed, _ = update.communicate()
+    assert update.returncode == 0, printed
+    notes.check_printed()
+    assert {"first", "alone", "failed", "slow"} <= list_tables(notes)
+    assert "may lack rows" not in notes.type("ps")
+
+
+@pytest.mark.long
+def test_the_log_of_a_shared_file_of_0_21_survives_updates_that_succeed_or_fail_a_stop_and_a_new_name(grid, tmp_path):
+    notes, share = make_sharing_notes(grid(0), program=command_of_release("16fa12a0", tmp_path))
+    file = make_database(share)
+    notes.describe("web", file=file)
+    notes.type(f"up --yes --share {share}")
+    notes.check()
+    notes.node.program = COMMAND
+    notes.node.restart_agent()
+    notes.describe("web", file=file, image="rows:2")
+    notes.type("up --yes")
+    notes.check_printed()
+    notes.describe("web", file=file, command="sh -c 'timeout 0.5 rows write /app/app.db; exit 3'")
+    notes.type("up --yes", 1)
+    notes.check_printed()
+    notes.describe("web", file=file)
+    notes.type("up --yes")
+    away = file.rename(share / "away")
+    notes.type("stop --yes")
+    away.rename(file)
+    notes.type("start --yes")
+    notes.check_printed()
+
+    assert f"{file} lacks its latest rows" in notes.type("down --yes")
+    notes.acknowledged["renamed"] = notes.remove("web")
+    notes.describe("renamed", path="/tmp/other.db", file=file)  # noqa: S108 - in a container
+    notes.type(f"up --yes --share {share}")
+    notes.check()
+    assert [path.name for path in share.iterdir()] == ["app.db"]
+
+    notes.type("stop --yes")
+    file.write_bytes(b"")
+    os.utime(file, (1, 1))
+    notes.type("start --yes")
+    assert "may lack rows" in notes.type("ps")
+    assert notes.list_rows("renamed").isdisjoint(notes.acknowledged["renamed"])
+
+
+@pytest.mark.long
+def test_a_change_that_would_lose_the_log_of_a_shared_file_is_taken_back_until_she_agrees(grid):
+    notes, share = make_sharing_notes(grid(0))
+    file = make_database(share)
+    notes.describe("web", file=file)
+    notes.type(f"up --yes --share {share}")
+    notes.check()
+    notes.describe_other("web", "rows write /app/app.db", [f"{share}:/app"])
+    consent = "--delete-data web:/app/app.db-wal"
+    assert consent in notes.type("up --yes --hide-data web", 1)
+    notes.check_printed()
+
+    notes.type("rollback --yes")
+    notes.type("stop --yes")
+    assert consent in notes.type("up --yes --hide-data web", 1)
+    notes.type(f"cp web:/app/app.db-wal {share}/")
+    os.chown(share / "app.db-wal", 1000, 1000)
+    notes.type(f"up --yes --hide-data web {consent}")
+    notes.type("start --yes")
+    notes.check_printed()
+    assert list(notes.node.folder.glob("shared-logs/*")) == []
+
+
+@pytest.mark.long
+def test_after_the_advised_checkpoint_the_folder_of_a_shared_file_can_take_its_place(grid):
+    notes, share = make_sharing_notes(grid(0))
+    file = make_database(share)
+    notes.describe("web", file=file)
+    notes.type(f"up --yes --share {share}")
+    notes.check()
+    notes.describe("web", file=file, command="sleep 9999", more=", init: true")
+    notes.type("up --yes")
+    notes.describe_other("web", "rows write /app/app.db", [f"{share}:/app"])
+    assert "pragma wal_checkpoint(truncate)" in notes.type("up --yes --hide-data web", 1)
+    notes.inside("web", "sqlite3", "/app/app.db", "pragma wal_checkpoint(truncate)")
+    notes.type("up --yes --hide-data web")
+    notes.check_printed()
+
+
+@pytest.mark.long
+def test_only_a_log_that_a_program_leaves_beside_a_copy_needs_her_consent_and_that_of_duckdb_is_kept(grid):
+    notes = Notes(grid(0))
+    (notes.home / "notes.dat").write_text("rows")
+    mounts = ["./notes.dat:/tmp/notes.dat", "./duck.db:/app/duck.db"]
+    closing = """[sh, -c, "trap 'rm /tmp/notes.dat-wal; exit' TERM; sleep 9999 & wait"]"""
+    write_logs = "echo row > /tmp/notes.dat-wal; echo row >> /app/duck.db.wal"
+    notes.describe_other("web", closing, mounts)
+    notes.type("up --yes")
+    notes.inside("web", "sh", "-c", write_logs)
+    notes.describe_other("web", "sleep 9999", mounts, more=", init: true")
+    notes.type("up --yes")
+    notes.inside("web", "sh", "-c", write_logs)
+    until(lambda: "has written to /tmp/notes.dat" in notes.type("ps"), "the warning")
+    notes.describe_other("web", closing, mounts)
+    consent = "--delete-data web:/tmp/notes.dat-wal"
+    assert consent in notes.type("up --yes", 1)
+    assert notes.inside("web", "cat", "/tmp/notes.dat-wal").split() == ["row"]  # noqa: S108 - in a container
+    notes.type(f"up --yes {consent}")
+    assert notes.inside("web", "cat", "/app/duck.db.wal").split() == ["row", "row"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_shared", [False, True], ids=["volume", "share"])
+def test_two_services_on_one_file_see_each_others_rows_in_the_advised_way_and_a_second_log_is_named(grid, is_shared):
+    notes, share = make_sharing_notes(grid(0))
+    file = make_database(share) if is_shared else "./web.db"
+    up = f"up --yes --share {share}" if is_shared else "up --yes"
+
+    def describe(*mounts, image="rows:1"):
+        notes.describe("web", file=file, mounts=mounts, image=image)
+        notes.describe_other("worker", "sleep 9999", [f"{file}:/app/app.db", *mounts], image, ", init: true")
+
+    describe()
+    assert "also mount one named volume" in notes.type(up)
+    notes.check()
+    describe("files:/app")
+    assert "also mount one named volume" not in notes.type(up)
+    assert notes.acknowledged["web"] <= set(notes.inside("worker", "rows", "list", "/app/app.db").split())
+    describe("files:/app", image="rows:2")
+    notes.type(up)
+    notes.check_printed()
+    assert "may lack rows" not in notes.type("ps")
+
+    describe()
+    notes.type(f"{up} --hide-data web --hide-data worker")
+    notes.type("stop web --yes")
+    notes.inside("worker", "sh", "-c", "echo rows > /app/app.db-wal")
+    notes.type(f"{up} --force-recreate")
+    assert "/app/app.db of container worker may lack rows" in notes.type("ps").replace("service", "container")
