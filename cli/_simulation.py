@@ -42,6 +42,7 @@ def offer_everything(manager: Manager, node_id: str, gateway: str = "", **offer:
         "hostname",
         "single_files",
         "filled",
+        "no_new_privileges",
         rules.GRACE_FEATURE,
         rules.BACKUP_FEATURE,
         rules.RECOVERY_FEATURE,
