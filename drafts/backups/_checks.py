@@ -4,13 +4,16 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import PurePosixPath
 
+import msgspec
+
 from ...common.words import date, duration
 from ...errors import Conflict, NotFound, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
-from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, parse_gwid, report_of
+from ...rules import RECOVERY_FEATURE, VOLUMES_FOLDER, WorkloadOptions, parse_gwid, report_of
 from ...rules.hosting._build_record import BuildRecord
+from ...rules.hosting._data_copies import HOW_TO_KEEP, list_copied_folders
 from ...rules.hosting._data_layout import LOGS_FEATURE
 from ...rules.hosting._uploads import CODE_VOLUME
 from ...rules.validation._end_warnings import ends_too_early
@@ -135,7 +138,14 @@ def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sou
     ]
     for service, paths in list_code_folders(copy).items():
         warnings.append(f"Warning: what {service} has written beside its code in {paths} is in no snapshot.")
-    return warnings + _warn_of_lost_logs(manager, versions)
+    return [*warnings, *_warn_of_copied_folders(copy), *_warn_of_lost_logs(manager, versions)]
+
+
+def _warn_of_copied_folders(version: Version) -> Iterator[str]:
+    for service in version.services.values():
+        options = msgspec.convert(service.options, WorkloadOptions)
+        if paths := printable(" and ".join(list_copied_folders(options, options))):
+            yield f"Warning: what {service.name} has written to {paths} is in no snapshot. {HOW_TO_KEEP}."
 
 
 def _warn_of_lost_logs(manager: Manager, versions: Iterable[Version]) -> list[str]:

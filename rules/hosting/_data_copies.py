@@ -76,12 +76,17 @@ def plan_copies(
     for folder in report.written_folders:
         if not find_mountpoint(homes.values(), folder):
             yield folder, "discarded", _LOST
-    for folder in _list_copied_folders(old, new):
-        if not find_mountpoint([*homes.values(), *report.written_folders, *kept], folder):
+    yield from plan_copied_folders(old, new, [*homes.values(), *report.written_folders, *kept])
+
+
+def plan_copied_folders(old: WorkloadOptions, new: WorkloadOptions, others: Collection[str]) -> Iterator[Finding]:
+    """Yield the copied folders whose data goes with a container, without those in some ``others``."""
+    for folder in list_copied_folders(old, new):
+        if not find_mountpoint(others, folder):
             yield folder, "at risk", f"{_LOST}, as your files there are copies. {HOW_TO_KEEP}"
 
 
-def _list_copied_folders(old: WorkloadOptions, new: WorkloadOptions) -> list[str]:
+def list_copied_folders(old: WorkloadOptions, new: WorkloadOptions) -> list[str]:
     """Return the writable folders that a container has as copies.
 
     Up to 0.21, `up` noted only the files. Unless the file of the new version says more, each may be in such a folder.

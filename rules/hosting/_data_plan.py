@@ -17,7 +17,7 @@ from ..reservation._formats import format_gwid, read_local_id
 from ..reservation._options import ContainerReport, WorkloadOptions
 from ..reservation._reports import report_of
 from ._build_record import BuildRecord
-from ._data_copies import list_copies, list_folders_without_volume, plan_copies
+from ._data_copies import list_copies, list_folders_without_volume, plan_copied_folders, plan_copies
 from ._data_layout import find_mountpoint, is_within, list_moves, locate
 from ._plan import is_replaced
 from ._registries import program_of
@@ -217,6 +217,9 @@ def _plan_removal(revising: Revising, container: _Container, inspected: Inspecte
     """Yield the folders of a removed container: those on its own disk, and those that nobody sees as it did."""
     for path in container.report.own_data:
         yield container.describe(path, "deleted", "is deleted for good with its container, as it is on no volume")
+    options = _get_options(container.old)
+    for finding in plan_copied_folders(options, options, container.report.own_data):
+        yield container.describe(*finding)
     remaining = [ref for ref in revising.after if ref.is_service]
     shared = {source for ref in remaining for source in _get_options(ref).folders.values()}
     for source in sorted({*container.report.shared_files} - shared):

@@ -251,6 +251,14 @@ def test_the_present_data_is_discarded_only_by_the_restore_that_asks_for_it(choi
     assert not choir.north.options(2, "backup").restore.discard_present
 
 
+def test_a_move_names_a_folder_that_is_still_a_copy(grid):
+    (grid.folder / "data").mkdir()
+    (grid.folder / "data/settings.js").write_text("hers")
+    grid.edit("volumes: [files:/files,", "volumes: ['./data:/data', files:/files,")
+    grid.sign("up --node north --backup vault")
+    assert "what web has written to /data is in no snapshot" in grid.sign("move --node south --dry-run")
+
+
 def test_neither_a_restore_nor_a_move_leaves_files_beside_the_code_behind_unasked(grid):
     (grid.folder / "Dockerfile").write_text("FROM nginx\nCOPY . /app\n")
     grid.edit("volumes: [files:/files,", "build: .\n    volumes: ['.:/app', files:/files,")

@@ -173,6 +173,8 @@ def test_on_an_earlier_node_the_folder_is_a_copy_and_each_plan_that_replaces_it_
     assert AT_RISK in plan_update(shop)
     assert AT_RISK in shop.run("rollback --yes --key alice").out
     assert AT_RISK not in shop.run("stop --yes --key alice").out
+    shop.edit("web:", "site:")
+    assert AT_RISK in shop.up("--dry-run --name shop").out
 
 
 def test_a_single_copied_file_puts_no_folder_at_risk(shop):
