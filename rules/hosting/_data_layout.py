@@ -18,7 +18,7 @@ LOG_NOTE = "file-log.json"
 """The name of the `LogNote` in the volume of a `SINGLE_FILE`."""
 LOGS_FEATURE = "database_logs"
 """The feature of a node that gives those logs to the container of their file."""
-SIDE_SUFFIXES = (*LOG_SUFFIXES, "-shm", ".wal")
+SIDE_SUFFIXES = (*LOG_SUFFIXES, "-shm")
 """The ends of the names of all files that belong to a database of SQLite or DuckDB."""
 DATABASE_HEAD = 64
 """The bytes of a file that `is_database` looks at."""
