@@ -262,12 +262,15 @@ def test_a_server_of_0_21_gets_copies_although_its_node_could_fill_a_volume(keys
     secrets = keys.parent / "secrets.toml"
     secrets.touch(mode=0o600)
     secrets.write_text(f'operator = "{SECRET}"')
-    with workloadmanager.start(str(keys.parent / "store"), packages=None) as manager:
+    with workloadmanager.start(str(keys.parent / "prepared"), packages=None) as manager:
         shop = Shop(manager, cli, project)
         shop.offer(*EARLIER, "filled")
     shop.write(service_with("volumes: ['./data:/data']"))
+    shop.run(f"--store {keys.parent}/prepared bcdb export {keys.parent}/archive")
+    released = command_of_release("16fa12a0", keys.parent)
+    subprocess.run([*released, "bcdb", "import", keys.parent / "archive"], check=True)
     serve = ["serve", "--json", "--listen", "tcp://127.0.0.1:0", "--secrets", secrets]
-    with subprocess.Popen([*command_of_release("16fa12a0", keys.parent), *serve], stdout=subprocess.PIPE) as server:
+    with subprocess.Popen([*released, *serve], stdout=subprocess.PIPE) as server:
         try:
             ask_at(json.loads(server.stdout.readline())["addresses"][0]["address"], monkeypatch)
             monkeypatch.chdir(project)
