@@ -93,3 +93,33 @@ def test_an_app_that_begins_with_her_settings_follows_her_edits_and_keeps_all_th
     app.servers.move(app.name)
     app.up("2")  # which opens its port there, and brings the edit that the restore has undone
     alice.check(version=2, edition=3)
+
+
+@pytest.mark.parametrize("kind", [pytest.param(Radicale, marks=LONG), *OTHER_APPS])
+def test_an_app_that_begins_with_empty_folders_keeps_its_settings_and_all_that_it_stores(grid, kind):
+    app = kind(TwoServers(grid(0)))
+    app.install_from_nothing()
+    alice = Owner(app)
+
+    app.up("2")
+    alice.check(version=2, edition=1)
+
+    alice.edit_on_server(2)
+    alice.check(version=2, edition=2)
+
+    app.servers.sign("rollback")
+    alice.check(version=1, edition=2)
+
+    assert "went back" in app.up("broken", status=1)
+    alice.check(version=1, edition=2)
+
+    restore = alice.back_up()
+    alice.edit_on_server(3)
+    alice.check(version=1, edition=3)
+    restore()
+    alice.check(version=1, edition=2)
+
+    app.servers.move(app.name)
+    alice.edit_in_her_folder(4)  # as a run on her own computer leaves files there
+    app.up("1")
+    alice.check(version=1, edition=2)
