@@ -6,7 +6,13 @@ import time
 import pytest
 
 pytest.register_assert_rewrite(
-    "data.compose", "data.customer", "data.database", "data.mishaps", "data.server", "machine.own_server"
+    "data.compose",
+    "data.customer",
+    "data.database",
+    "data.her_folder",
+    "data.mishaps",
+    "data.server",
+    "machine.own_server",
 )
 
 AMOUNTS = {

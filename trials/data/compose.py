@@ -5,9 +5,10 @@ import shutil
 from dataclasses import dataclass, replace
 
 import yaml
-from data.customer import FILES, PATIENCE, ROWS, SIGNED, Customer
+from data.customer import FILES, KEY, PATIENCE, ROWS, SIGNED, Customer
 from data.database import FILE as DATABASE
 from data.database import Database
+from data.her_folder import SOURCE, TARGET, HerFolder, save_files
 from support.machines.hosts import FAR
 
 WHOLE = ("/data", ROWS)
@@ -36,6 +37,7 @@ class Project:
     home: str = ""  # her folder, if the writer mounts a file and a folder of that by their absolute paths
     journal: str = ""  # the journal mode of the database in that file
     share: str = ""  # a folder of the node that the writer mounts
+    files: dict | None = None  # those of `HerFolder`, if the writer mounts that
 
     def as_compose(self, witness):
         """The text of the file."""
@@ -60,6 +62,8 @@ class Project:
             variables["JOURNAL"] = self.journal
             service.setdefault("volumes", []).extend(f"{self.home}/{name}:{path}" for name, path in MOUNTED.items())
             settings.setdefault("volume_size", {})["pictures.folder"] = "1GiB"
+        if self.files is not None:
+            service.setdefault("volumes", []).append(f"./{SOURCE}:{TARGET}")
         if self.share:
             service.setdefault("volumes", []).append(f"{self.share}:/shared")
         return yaml.safe_dump(file)
@@ -81,6 +85,15 @@ class ComposeCustomer(Customer):
         """Let her first order have a database in a single file, and a folder, which are compared after each step."""
         self.project = replace(self.project, home=str(self.grid.laptop.home), journal=journal)
         self.database = Database(self.run_beside_records, self.witness, PATIENCE)
+
+    def mount_her_folder(self):
+        """Let her first order have a folder with files, which she edits with most of her changes."""
+        self.folder = HerFolder(self.run_beside_records, self.random, self.counts)
+        self.project = replace(self.project, files=self.folder.edit({}))
+
+    def edit_files(self):
+        """Return her project with further edits in that folder, if she has it."""
+        return replace(self.project, files=self.folder.edit(self.project.files)) if self.folder else self.project
 
     def begin(self):
         super().begin()
@@ -127,8 +140,11 @@ class ComposeCustomer(Customer):
 
     def step_broken_image(self):
         mountpoint = self.project.mountpoint or self.random.choice(("", *MOUNTPOINTS))
-        assert not self.up(replace(self.project, image="broken", mountpoint=mountpoint))
+        assert not self.up(replace(self.edit_files(), image="broken", mountpoint=mountpoint))
         self.has_failed_update = True
+        if self.folder:
+            self.wait_for_records()
+            self.folder.check()
         assert self.up(self.project)
 
     def step_add_or_take_out_volume(self):
@@ -150,6 +166,26 @@ class ComposeCustomer(Customer):
         is_moved = earlier.mountpoint and self.project.mountpoint not in ("", earlier.mountpoint)
         command = ("reservation", "rollback", "notes", "--to", number, *SIGNED, "--timeout", PATIENCE)
         if not self._revise(earlier, command, may_lose=bool(is_moved) or earlier.service != self.project.service):
+            assert self.up(self.project)
+
+    def step_edit_her_files_and_roll_back(self):
+        earlier = self.project
+        assert self.up(self.edit_files())
+        self.check()
+        for path in self.folder.conflicts:
+            assert f"{TARGET}/{path}" in self.type("ps", self.app, *KEY), (
+                "it does not name a file that both have changed"
+            )
+        self.change_files()
+        assert self._revise(earlier, ("rollback", self.app, *SIGNED, "--timeout", PATIENCE))
+
+    def step_edit_her_files_and_restore(self):
+        """The restore undoes her edits, and her next deploy brings them again."""
+        if self.back_up_all():
+            with self._going_back() as snapshot:
+                assert self.up(self.edit_files())
+                self.sign("restore", self.app, "--at", snapshot)
+            self.check()
             assert self.up(self.project)
 
     def step_deploy_from_another_folder(self):
@@ -245,7 +281,7 @@ class ComposeCustomer(Customer):
     # Commands
 
     def change(self, *, may_lose=False, meanwhile=None, **fields):
-        if not self.up(replace(self.project, **fields), may_lose=may_lose, meanwhile=meanwhile):
+        if not self.up(replace(self.edit_files(), **fields), may_lose=may_lose, meanwhile=meanwhile):
             assert self.up(self.project)
 
     def up(self, project, *options, **how):
@@ -255,6 +291,8 @@ class ComposeCustomer(Customer):
     def prepare_up(self, project):
         """Write her file, and return the command that deploys it."""
         (self.grid.laptop.home / "compose.yaml").write_text(project.as_compose(self.witness))
+        if self.folder:
+            save_files(self.grid.laptop.home, project.files)
         return ("up", *SIGNED, "--no-access", "--node", self.node.node_id, "--timeout", PATIENCE)
 
     def _revise(self, project, command, *, may_lose=False, meanwhile=None):
@@ -274,6 +312,8 @@ class ComposeCustomer(Customer):
             self.counts["conflicts"] += is_conflict
             return False
         self.project = project
+        if self.folder:
+            self.folder.expect_deployed(project.files, is_rollback="rollback" in command)
         history = self.grid.world.call("reservation_revisions", reservation_id=self._reservation().id)
         self._revisions[history.next - 1] = project
         named = tuple(f"{folder}/" for folder in _LOSS.findall(printed))

@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+from data.her_folder import Volume
 from data.server import Neighbour, Operator
 from data.tree import Tree
 from support.machines.forks import Fork, can_fork
@@ -64,6 +65,7 @@ class Saved(NamedTuple):
     records: set
     rows: set
     tree: set
+    folder: Volume | None
 
 
 class Customer:
@@ -73,6 +75,7 @@ class Customer:
         self.grid = grid
         self.share = None  # a `SharedTree` of her nodes, if they have one
         self.database = None  # a `Database`, if her app has one
+        self.folder = None  # likewise, `HerFolder`
         self.node = grid.nodes[0]  # where her app is
         self.repositories = RestServer(grid.add_host(9))
         self.has_failed_update = False  # since her last restore
@@ -262,7 +265,7 @@ class Customer:
         home = self.node
         self._go_to_other_node("move", self.app)
         self.check()
-        self.tree.change(self.random)
+        self.change_files()
         name = self.app
         self._back_up_and_delete()
         self.type("backup", "now", old.id, *KEY)
@@ -302,6 +305,12 @@ class Customer:
 
     # What the steps share
 
+    def change_files(self):
+        """Write as the app would, to the tree and to her folder."""
+        self.tree.change(self.random)
+        if self.folder:
+            self.folder.write_as_program()
+
     def _await_suspension(self):
         until(lambda: self.get_writer().suspended, "the suspension", PATIENCE)
         self._check_lives(running=0)
@@ -340,13 +349,14 @@ class Customer:
         """Yield a new snapshot for the block to restore. Only what was written after the backup has begun can go."""
         saved = self.note_saved()
         snapshot = self.take_snapshot()
-        self.tree.change(self.random)
+        self.change_files()
         with self.returning_to(saved):
             yield snapshot
 
     def note_saved(self):
         rows = self.database.list_acknowledged() if self.database else set()
-        return Saved(set(self.witness.heard("wrote")), rows, self.tree.expected)
+        folder = self.folder.save() if self.folder else None
+        return Saved(set(self.witness.heard("wrote")), rows, self.tree.expected, folder)
 
     @contextmanager
     def returning_to(self, saved):
@@ -358,6 +368,8 @@ class Customer:
         self.wait_for_writer()
         self.has_failed_update = False
         self.tree.expected = saved.tree
+        if self.folder:
+            self.folder.expect_restored(saved.folder)
         for file in FILES:
             gone = self._list_lost_records(file) - saved.records
             assert later in gone, "the restore has changed nothing"
@@ -396,6 +408,8 @@ class Customer:
         if self.database:
             self.database.check()
         self.tree.check()
+        if self.folder:
+            self.folder.check()
         if self.share:
             self.share.check()
 

@@ -29,7 +29,7 @@ def list_mishaps(customer):
     if isinstance(customer, ComposeCustomer | OrderFileCustomer):
         mishaps += [deploy_a_typo, fail_to_pull]
     if isinstance(customer, ComposeCustomer):
-        mishaps += [cut_an_upload, make_a_volume_of_a_copied_folder, migrate_slowly, fail_to_migrate]
+        mishaps += [cut_an_upload, mount_her_files_over_the_rows, migrate_slowly, fail_to_migrate]
         mishaps += [migrate_behind_a_maintenance_page, update_while_the_repository_is_away]
     return mishaps
 
@@ -160,25 +160,33 @@ def cut_an_upload(alice):
         alice.project = project
 
 
+def mount_her_files_over_the_rows(alice):
+    """The app writes to a file that she has brought along. Later she takes that mount out again."""
+    if _write_to_a_file_of_hers(alice):
+        alice.check()
+        assert alice.up(replace(alice.project, copied=""))
+
+
 def make_a_volume_of_a_copied_folder(alice):
-    """The app writes to a file that she has brought along. Later she takes the advice to use a volume."""
-    mountpoint = alice.project.mountpoint if alice.has_records_on_volume else alice.random.choice(WHOLE)
+    """Up to release 0.21, such a folder was copied, and she was advised to mount a named volume in its place."""
+    assert _write_to_a_file_of_hers(alice)
+    assert alice.up(replace(alice.project, copied="", mountpoint=alice.random.choice(WHOLE)))
+
+
+def _write_to_a_file_of_hers(alice):
+    """Mount a folder with a file in place of the volume, and write to that file. Return False after a conflict."""
     if alice.project.mountpoint:
         alice.change(mountpoint="")
     if alice.project.mountpoint:
         alice.counts["steps left out for a conflict"] += 1
-        return
+        return False
     name = f"ledger-{alice.random.randrange(10**6)}"
     file = alice.grid.laptop.home / name / "tree" / name
     file.parent.mkdir(parents=True)
     file.write_text("brought along\n")
     assert alice.up(replace(alice.project, copied=name))
     alice.tree.edit(f"grep brought {name}; echo written >> {name}")
-    if not alice.up(replace(alice.project, copied="", mountpoint=mountpoint)):
-        alice.wait_for_records()
-        alice.check_data()
-        assert alice.up(replace(alice.project, copied=""))
-        alice.tree.edit(f"rm -f {name}")
+    return True
 
 
 def import_over_a_log(alice):

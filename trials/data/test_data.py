@@ -46,6 +46,7 @@ def test_every_acknowledged_record_stays_in_view_through_random_steps(grid, amou
     alice.share = share
     if isinstance(alice, ComposeCustomer):
         alice.mount_her_files(JOURNALS[first_step // STEPS_OF_AN_APP % len(JOURNALS)])
+        alice.mount_her_folder()
     ordinary = [getattr(customer_class, name) for name in dir(customer_class) if name.startswith("step_")]
     steps = mishaps.list_mishaps(alice) + ordinary
     alice.begin()
@@ -55,7 +56,7 @@ def test_every_acknowledged_record_stays_in_view_through_random_steps(grid, amou
         step = deck.pop()
         print(f"--- {number + 1}: {step.__name__} of {customer_class.__name__}")
         began = time.monotonic()
-        alice.tree.change(random)
+        alice.change_files()
         if step in ordinary:
             step(alice)
         else:
@@ -87,6 +88,28 @@ def test_uploaded_code_stays_with_its_records_through_each_way_of_recovery(grid)
         assert alice.run_beside_records("cat /version") == version
     alice.step_rebuild_and_push()
     alice.check()
+    alice.end()
+
+
+@pytest.mark.long
+@pytest.mark.node
+def test_her_edits_and_those_of_the_program_meet_through_rollbacks_a_restore_and_a_deploy_from_elsewhere(grid):
+    alice = ComposeCustomer(grid(1, *NODE), chance("her folder"))
+    alice.project = Project(mountpoint=ROWS)
+    alice.mount_her_folder()
+    alice.begin()
+    for step in (
+        alice.step_edit_her_files_and_roll_back,
+        alice.step_edit_her_files_and_restore,
+        alice.step_deploy_from_another_folder,
+        alice.step_edit_her_files_and_roll_back,
+        alice.step_rollback,
+    ):
+        alice.change_files()
+        step()
+        alice.check()
+    assert alice.counts["files that both have changed"]
+    assert alice.counts["files that have come back"]
     alice.end()
 
 

@@ -1,0 +1,145 @@
+"""A mounted folder with her files. She edits them on her computer, and the program changes them on the node."""
+
+import shutil
+import sqlite3
+from contextlib import closing
+from copy import deepcopy
+from dataclasses import dataclass, field
+
+SOURCE = "settings"
+TARGET = "/settings"
+DATABASE = "users.db"
+HERS = ("app.ini", "flows.json", ".env", "conf/site.conf", "conf/deep/rules", "themes/dark.css", DATABASE)
+"""The paths at which she can have a file. Each version of a file is one word that no other has."""
+PATHS = (*HERS, "log", "conf/written", "uploads/picture")
+"""Those to which the program can write."""
+_READ = f"""
+cd {TARGET}
+for path in {" ".join(PATHS)}; do
+    if [ ! -e $path ]; then
+        continue
+    elif [ $path = {DATABASE} ]; then
+        echo $path $(sqlite3 $path 'select word from words')
+    else
+        echo $path $(cat $path)
+    fi
+done
+"""  # noqa: S608 - of constants
+
+
+def save_files(home, files):
+    """Let the folder on her computer have just these files."""
+    shutil.rmtree(home / SOURCE, ignore_errors=True)
+    (home / SOURCE).mkdir()
+    for path, word in files.items():
+        file = home / SOURCE / path
+        file.parent.mkdir(parents=True, exist_ok=True)
+        if path == DATABASE:
+            with closing(sqlite3.connect(file, isolation_level=None)) as database:
+                database.execute("create table words as select ? as word", [word])
+        else:
+            file.write_text(word)
+
+
+@dataclass
+class Volume:
+    """What the node has to have. Each mapping has a word for each path, or None for no file."""
+
+    deployed: dict = field(default_factory=dict)  # her files in the revision that runs
+    placed: dict = field(default_factory=dict)  # those of her versions that were last written
+    visible: dict = field(default_factory=dict)  # what the program sees
+    aside: dict = field(
+        default_factory=dict
+    )  # lists of the program's versions, by the path and her version at the time
+
+
+class HerFolder:
+    """It follows the table of ``docs/reference/compose-keys.md``, "Your files in a volume".
+
+    Attributes:
+        conflicts: the files that both had changed at her last deploy.
+    """
+
+    def __init__(self, run_beside_records, random, counts):
+        self._run = run_beside_records
+        self._random = random
+        self._counts = counts
+        self._volume = Volume()
+        self.conflicts = []
+
+    def edit(self, files):
+        """Return her files after she has added, changed and removed some."""
+        edited = dict(files)
+        for path in self._random.sample(HERS, 4):
+            if path in files and self._random.random() < 0.4:
+                del edited[path]
+            else:
+                edited[path] = self._make_word("hers")
+        return edited
+
+    def write_as_program(self):
+        """Write to some files, in place or by renaming, and delete others."""
+        lines = [f"cd {TARGET}"]
+        for path in self._random.sample(PATHS, 4):
+            word = self._make_word("written")
+            if path == DATABASE:
+                lines.append(
+                    f"sqlite3 {path} \"drop table if exists words; create table words as select '{word}' word\""
+                )
+            elif self._random.random() < 0.25:
+                word = None
+                lines.append(f"rm -f {path}")
+            else:
+                ways = (f"echo {word} > {path}", f"echo {word} > {path}.new; mv {path}.new {path}")
+                lines += [f"mkdir -p $(dirname {path})", self._random.choice(ways)]
+            self._volume.visible[path] = word
+        self._run("\n".join([*lines, "sync -f ."]))
+
+    def expect_deployed(self, files, *, is_rollback):
+        """Take note that a revision with these files of hers runs now."""
+        volume = self._volume
+        self.conflicts = []
+        for path in HERS:
+            if files.get(path) not in (volume.deployed.get(path), volume.placed.get(path)):
+                self._counts[self._apply_edit(path, files.get(path), is_rollback)] += 1
+        volume.deployed = dict(files)
+
+    def _apply_edit(self, path, word, is_rollback):
+        """Expect what follows from her new version of a file, and return the name of that case."""
+        volume = self._volume
+        is_changed = volume.visible.get(path) not in (None, volume.placed.get(path))
+        comes_back = is_rollback and volume.aside.get((path, word))
+        if is_changed and path == DATABASE:
+            return "written databases that stay"
+        if is_changed and not (word or comes_back):
+            return "changed files that stay although she has removed them"
+        case = "files that she has written" if word else "files that she has removed"
+        if is_changed:
+            case = "files that both have changed"
+            volume.aside.setdefault((path, volume.deployed.get(path)), []).append(volume.visible[path])
+            self.conflicts.append(path)
+        volume.placed[path] = volume.visible[path] = word
+        if comes_back:
+            case = "files that have come back"
+            volume.visible[path] = volume.aside[path, word].pop()
+        return case
+
+    def save(self):
+        """Return what a snapshot has of it."""
+        return deepcopy(self._volume)
+
+    def expect_restored(self, saved):
+        self._volume = deepcopy(saved)
+
+    def check(self):
+        found = dict(line.partition(" ")[::2] for line in self._run(_READ).splitlines())
+        expected = self._volume.visible
+        wrong = [
+            f"{path} has {found.get(path)}, and not {expected.get(path)}"
+            for path in PATHS
+            if found.get(path) != expected.get(path)
+        ]
+        assert not wrong, f"her folder is not as she and the program have left it: {wrong}; {self._volume}"
+
+    def _make_word(self, author):
+        return f"{author}-{self._random.randrange(10**9)}"
