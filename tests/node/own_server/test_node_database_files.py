@@ -129,14 +129,14 @@ class Notes:
         return {row.partition(".")[0] for row in self.list_rows(name)}
 
 
-def make_sharing_notes(here, sizes=POOL, program=COMMAND):
+def make_sharing_notes(here, sizes=POOL, *options, program=COMMAND):
     """Return her app on her own server, and the folder that this shares."""
     share = here.folder / "media"
     share.mkdir()
     os.chown(share, 1000, 1000)
     manager = here.world.manager
     manager.farms_edit(farm_id=manager.directory.find_farm(here.farm).id, farmer_tid=here.world.alice.tid)
-    return Notes(here, sizes, "--owner-id", here.world.alice.tid, "--share", share, program=program), share
+    return Notes(here, sizes, "--owner-id", here.world.alice.tid, "--share", share, *options, program=program), share
 
 
 def start_old_app(notes, program):
@@ -444,7 +444,8 @@ def test_a_service_comes_back_with_its_rows_after_a_job_that_changes_alone_fails
 
 @pytest.mark.long
 def test_the_log_of_a_shared_file_of_0_21_survives_updates_that_succeed_or_fail_a_stop_and_a_new_name(grid, tmp_path):
-    notes, share = make_sharing_notes(grid(0), program=command_of_release("16fa12a0", tmp_path))
+    released = command_of_release("16fa12a0", tmp_path)
+    notes, share = make_sharing_notes(grid(0), POOL, "--trial-time", "5", program=released)
     file = make_database(share)
     notes.describe("web", file=file)
     notes.type(f"up --yes --share {share}")
