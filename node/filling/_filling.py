@@ -25,7 +25,7 @@ from ._tree import Tree
 
 _RECORD = f"{RECORD_FOLDER}/record.json"
 _MAX_RECORD_BYTES = 16 * 2**20
-_MAX_REMEMBERED = 256  # versions, and conflicts
+_MAX_REMEMBERED = 256  # versions, conflicts and deletions
 _ABSENT = ""  # the digest of a file that she does not have
 _SSH_KEYS = "authorized_keys"  # sshd ignores this file if others can write to a folder above it
 
@@ -52,10 +52,9 @@ class _Record(msgspec.Struct, omit_defaults=True):
     """The content of ``record.json``. Snapshots have it: do not rename its fields."""
 
     placed: dict[str, str] = {}  # the digest of her version of each file
-    brought: dict[
-        str, dict[str, str]
-    ] = {}  # the same by service, so that an earlier version can restart and undo nothing
+    brought: dict[str, dict[str, str]] = {}  # the same by service, so that the restart of one undoes nothing
     removed: set[str] = set()  # those of them that she has removed, and that stay as the program has changed them
+    deleted: list[tuple[str, str]] = []  # her earlier files that the program had deleted, with their digests
     versions: list[str] = []  # those of all services that have been here; one that comes again is a rollback
     conflicts: list[Conflict] = []
     steps: list[_Step] = []  # what is decided, and may not be done
@@ -197,11 +196,12 @@ class Filling:
             if file:
                 self._note(Conflict(path, "database", self._service, self._version))
             return
-        source = self._take_back(path, wanted)
+        stays_deleted = self._recall_deletion(path, base, wanted) and not is_written
+        source = "" if stays_deleted else self._take_back(path, wanted)
         if is_written and not (file or source):
             self._record.removed.add(path)
             return
-        if file and not source:
+        if file and not (source or stays_deleted):
             source = self._stage(path, io.BytesIO(file.content), self._choose_mode(path, file))
         aside = self.choose_aside(path, "edit", _ABSENT if was_removed else base) if is_written else ""
         self._record.steps.append(_Step(path, source, aside, base))
@@ -216,6 +216,15 @@ class Filling:
 
     def _is_database(self, path: str) -> bool:
         return is_database(path, self.tree.read(path, DATABASE_HEAD) or b"") or bool(list_logs(self.tree, path))
+
+    def _recall_deletion(self, path: str, base: str, wanted: str) -> bool:
+        """Record it if her present file is deleted. Return whether this is a rollback to one that was."""
+        was_deleted = (path, wanted) in self._record.deleted
+        deleted = [entry for entry in self._record.deleted if entry != (path, wanted)]
+        if base != _ABSENT and not self.tree.stat(path):
+            deleted.append((path, base))
+        self._record.deleted = deleted[-_MAX_REMEMBERED:]
+        return was_deleted and self._version in self._record.versions
 
     def _take_back(self, path: str, digest: str) -> str:
         """At a rollback, return where the file is that the program had made of her earlier one."""

@@ -48,9 +48,8 @@ class Volume:
     deployed: dict = field(default_factory=dict)  # her files in the revision that runs
     placed: dict = field(default_factory=dict)  # those of her versions that were last written
     visible: dict = field(default_factory=dict)  # what the program sees
-    aside: dict = field(
-        default_factory=dict
-    )  # lists of the program's versions, by the path and her version at the time
+    aside: dict = field(default_factory=dict)  # lists of the program's versions, by the path and her version then
+    deleted: set = field(default_factory=set)  # her earlier versions that the program had deleted
 
 
 class HerFolder:
@@ -111,6 +110,14 @@ class HerFolder:
         comes_back = is_rollback and volume.aside.get((path, word))
         if is_changed and path == DATABASE:
             return "written databases that stay"
+        was_deleted = word in volume.deleted
+        volume.deleted.discard(word)
+        if volume.placed.get(path) and not volume.visible.get(path):
+            volume.deleted.add(volume.placed[path])
+        if is_rollback and was_deleted and not is_changed:
+            volume.placed[path] = word
+            volume.visible[path] = None
+            return "files that are deleted again"
         if is_changed and not (word or comes_back):
             return "changed files that stay although she has removed them"
         case = "files that she has written" if word else "files that she has removed"

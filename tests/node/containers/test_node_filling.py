@@ -109,6 +109,18 @@ def test_each_file_is_as_the_table_says_and_a_rollback_undoes_the_last_update(ro
         version, files, before = earlier
         volume.merge(version, files)
         assert before.items() <= volume.read().items()
+        assert not (files.keys() - before.keys()) & volume.read().keys()
+
+
+def test_a_file_that_the_program_has_deleted_is_gone_again_after_a_rollback_unless_she_has_sent_it_anew(volume):
+    volume.merge("1", {"install": b"1"})
+    volume.write("install", None)
+    volume.merge("2", {"install": b"2"})
+    volume.merge("1", {"install": b"1"})
+    assert volume.read() == {}
+    for version, content in (("2", b"2"), ("3", b"1"), ("4", b"4"), ("3", b"1")):
+        volume.merge(version, {"install": content})
+        assert volume.read() == {"install": content}
 
 
 def test_an_edit_that_only_looks_like_a_rollback_brings_nothing_back(volume):
