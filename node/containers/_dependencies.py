@@ -109,7 +109,7 @@ class Dependencies:
         A version that has run does not wait for a container that a later revision removed or renamed. With
         ``to_exist``, they only have to be created, so that the dependency's image populates a shared empty volume.
         """
-        names = {name for listed in task.workload.spec.get("hosts", {}).values() for name in listed}
+        names = task.workload.service_names
         for name, condition in task.workload.options.depends_on.items():
             is_gone = has_run and name not in names
             if is_gone and not task.wait_until(partial(self._sibling, task, name), _ARRIVAL_TIMEOUT):

@@ -122,6 +122,7 @@ class FilledMounts:
         mountpoints = dict.fromkeys(map(normal_path, (*self._mounted, *options.copies, *options.folders, *tmpfs)))
         with lock_volume(self.folders[target]):
             filling = self._open(self.folders[target])
+            filling.take_over(self._workload.service_names)
             filling.merge(_relate(files, target), hidden=_relate(mountpoints, target))
         return [
             FileConflict(f"{target}/{conflict.path}", conflict.cause, conflict.aside and f"{target}/{conflict.aside}")

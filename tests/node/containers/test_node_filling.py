@@ -29,8 +29,9 @@ class Volume:
     def __init__(self, root):
         self.root = Path(root)
 
-    def merge(self, version, files, service="web"):
+    def merge(self, version, files, service="web", services=("web", "worker")):
         filling = Filling(self.root, service, version, os.getuid())
+        filling.take_over(services)
         filling.merge({path: File(content) for path, content in files.items()})
         return filling.list_conflicts()
 
@@ -138,6 +139,19 @@ def test_a_service_that_restarts_in_its_earlier_version_undoes_nothing(volume):
     volume.merge("web 2", {"a": b"2"})
     volume.merge("worker 1", {"a": b"1"}, "worker")
     assert volume.read() == {"a": b"2"}
+
+
+@pytest.mark.parametrize("wanted", ["web", "shop"], ids=["rollback", "failure"])
+def test_her_edits_follow_a_service_to_its_new_name_and_back(volume, wanted):
+    first = {"a": b"1", "b": b"1"}
+    volume.merge("worker", first, "worker")
+    volume.merge("1", first)
+    for _attempt in range(2):
+        volume.merge("2", {"a": b"2"}, "shop", ["shop", "worker"])
+        volume.merge("worker", first, "worker", ["shop", "worker"])
+        assert volume.read() == {"a": b"2"}
+        volume.merge("1", first, "web", [wanted, "worker"])
+        assert volume.read() == first
 
 
 def test_her_log_arrives_only_with_her_database_and_is_never_taken_from_it(volume):
