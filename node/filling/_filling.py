@@ -53,7 +53,6 @@ class _Record(msgspec.Struct, omit_defaults=True):
 
     placed: dict[str, str] = {}  # the digest of her version of each file
     brought: dict[str, dict[str, str]] = {}  # the same by service, so that the restart of one undoes nothing
-    successors: dict[str, str] = {}  # for each service that is gone, the one that has taken over its files
     removed: set[str] = set()  # the files that she has removed, and that stay as the program has changed them
     deleted: list[tuple[str, str]] = []  # her earlier files that the program had deleted, with their digests
     versions: list[str] = []  # those of all services that have been here; one that comes again is a rollback
@@ -93,19 +92,11 @@ class Filling:
         make_folder(self.tree.root, f"/{RECORD_FOLDER}", self._root_user, mode=0o700)
 
     def take_over(self, services: Collection[str]) -> None:
-        """Let a new service answer for the files of those that are no longer among its app's ``services``.
-
-        One that is not among them itself comes back after its renaming has failed.
-        """
-        record = self._record
-        if self.is_joined:
+        """Let a new one of an app's ``services`` answer for the files of those that are gone, as after a renaming."""
+        if self.is_joined or self._service not in services:
             return
-        successor = record.successors.pop(self._service, None)
-        is_wanted = self._service in services
-        gone = [name for name in record.brought if (name not in services if is_wanted else name == successor)]
-        for name in gone:
-            self._brought.update(dict.fromkeys(record.brought.pop(name), _ABSENT))
-            record.successors[name] = self._service
+        for name in self._record.brought.keys() - set(services):
+            self._brought.update(dict.fromkeys(self._record.brought.pop(name), _ABSENT))
 
     def merge(self, files: Mapping[str, File], hidden: Collection[str] = ()) -> None:
         """Apply what she has changed since this service last came. It has other mounts at the ``hidden`` paths."""

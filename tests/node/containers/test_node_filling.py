@@ -141,8 +141,7 @@ def test_a_service_that_restarts_in_its_earlier_version_undoes_nothing(volume):
     assert volume.read() == {"a": b"2"}
 
 
-@pytest.mark.parametrize("wanted", ["web", "shop"], ids=["rollback", "failure"])
-def test_her_edits_follow_a_service_to_its_new_name_and_back(volume, wanted):
+def test_her_edits_follow_a_service_to_its_new_name_and_back(volume):
     first = {"a": b"1", "b": b"1"}
     volume.merge("worker", first, "worker")
     volume.merge("1", first)
@@ -150,7 +149,7 @@ def test_her_edits_follow_a_service_to_its_new_name_and_back(volume, wanted):
         volume.merge("2", {"a": b"2"}, "shop", ["shop", "worker"])
         volume.merge("worker", first, "worker", ["shop", "worker"])
         assert volume.read() == {"a": b"2"}
-        volume.merge("1", first, "web", [wanted, "worker"])
+        volume.merge("1", first)
         assert volume.read() == first
 
 

@@ -110,6 +110,22 @@ def test_her_edits_and_those_of_the_program_meet_by_the_rules_and_a_rollback_und
     assert app.read() == before
 
 
+@pytest.mark.long
+def test_her_edits_come_with_a_new_name_of_the_service_and_go_with_its_rollback(grid):
+    app = App(grid(0))
+    app.put(edited=1, removed=1, deleted=1)
+    app.up(web={})
+    app.inside("rm /data/deleted")
+    before = app.read()
+
+    app.put(edited=2, removed=None, deleted=2)
+    app.services.clear()
+    app.up(store={})
+    assert app.read("store") == {"edited": "2", "deleted": "2"}
+    app.type("rollback --yes")
+    assert app.read() == before
+
+
 def read_rows(app):
     app.type("cp shop/web:/data/app.db rows.db")
     with closing(sqlite3.connect(app.grid.laptop.home / "rows.db")) as database:
