@@ -11,6 +11,8 @@ from ..drafts.revisions._code_folders import allow_deleting_logs, check_code_fol
 from ..drafts.revisions._data import add_data_plan
 from ..errors import Conflict, InputError
 from ..models.manager import Manager
+from ..rules.hosting._database_logs import read_left_logs
+from ..rules.hosting._signed_text import read_deleted_logs
 from ..rules.status._workloads import read_phase
 from ._app import find_absent_nodes, is_live, select_own_workloads
 from ._context import Context, list_own_tasks
@@ -126,6 +128,16 @@ class Planner:
             names -= {site.name for site in self.base.latest_sites()}
             remarks = warn_of_takeovers(self.manager, self.base.reply.reservation.customer_tid, names)
         return self.plan(replace(change, remarks=remarks))
+
+    def plan_without_logs(self) -> ChangePlan:
+        """Plan to try the failed services again, without the logs of databases for which their nodes refused them."""
+        left = [label for workload in self.base.reply.status.workloads for label in read_left_logs(workload.message)]
+        if not left:
+            return self.plan(drafts.Change(self.base))
+        agreed = [*read_deleted_logs(self.base.current.text), *left]  # a message has room for only some logs
+        retried = self.base.list_retried() & self.base.current.services.keys()
+        edits = drafts.Edits({number: drafts.Edit(is_new_attempt=True) for number in retried})
+        return replace(self, consent=replace(self.consent, delete_data=agreed)).plan_edits(edits)
 
     def _add_data_plan(self, change: drafts.Change) -> drafts.Change:
         """Return a change with what it does to data, as far as its node has reported the folders of its images."""

@@ -42,7 +42,7 @@ from .balances._statement import balances_page, statement_page
 from .change._compose import compose_page
 from .change._devices import device_page
 from .change._page import change_page, rollback_page
-from .change._services import services_page
+from .change._services import services_page, without_logs_page
 from .farm._accept import accept_page, refuse_page, unaccept_page
 from .farm._form import edit_page
 from .farm._machines import approve_page, pause_page, remove_page, retire_page
@@ -109,6 +109,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/reservations/{id}/change", "change", change_page, post=True),
         pages.route("/reservations/{id}/compose", "change_compose", compose_page, post=True),
         pages.route("/reservations/{id}/services", "change_review", services_page, post=True),
+        pages.route("/reservations/{id}/without-logs", "change_review", without_logs_page, post=True),
         pages.route("/reservations/{id}/rollback", "rollback", rollback_page, post=True),
         pages.route("/reservations/{id}/device", "device", device_page, post=True),
         pages.route("/reservations/{id}/backups", "backups", backups_page, post=True),

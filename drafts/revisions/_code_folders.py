@@ -11,7 +11,7 @@ from shlex import quote
 from ...errors import Conflict, WorkloadManagerError, printable
 from ...rules import DataChange, format_gwid, report_of
 from ...rules.hosting._data_copies import HOW_TO_KEEP
-from ...rules.hosting._data_layout import LOG_SUFFIXES
+from ...rules.hosting._database_logs import is_log_label
 from ...rules.hosting._signed_text import DELETE_LOGS, append_field
 from ...schema import brief
 from ._propose import DELETE_DATA, Change
@@ -29,7 +29,7 @@ def select_workloads(delete_data: Iterable[str]) -> list[str]:
 
 def allow_deleting_logs(change: Change, delete_data: Iterable[str]) -> Change:
     """Return a change that tells its node which logs can go. Only that sees whether a program leaves one behind."""
-    labels = sorted({text.strip() for text in delete_data if ":/" in text and text.strip().endswith(LOG_SUFFIXES)})
+    labels = sorted({text.strip() for text in delete_data if is_log_label(text.strip())})
     return replace(change, text=append_field(change.text, DELETE_LOGS, labels)) if change.text else change
 
 

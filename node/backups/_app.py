@@ -87,7 +87,7 @@ def read_revision(text: Text, case: Case) -> Revision:
         name=read_name(text.json),
         awaits_data=bool(read_awaits_data(text.json)),
         needs_snapshot=read_needs_snapshot(text.json),
-        deleted_logs=read_deleted_logs(text.json),
+        deleted_logs=frozenset(label.lower() for label in read_deleted_logs(text.json)),
     )
 
 

@@ -16,10 +16,10 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from shlex import quote
 from typing import Protocol
 
 from ...rules.hosting._data_layout import SINGLE_FILE, find_mountpoint
+from ...rules.hosting._database_logs import describe_left_logs
 from ..containers._arguments import normal_path
 from ..containers._dependencies import Dependencies, missing_volume
 from ..containers._volume_populate import open_folder, path_to
@@ -115,15 +115,10 @@ class DatabaseLogs:
         logs = _list_lost_logs_of_copies(workload, record)
         for target, loan in leaving.items():
             logs += [target + suffix for suffix in self._list_suffixes(task, loan)]
-        labels = {log: f"{name_service(workload)}:{log}" for log in logs}
+        service = name_service(workload)
         agreed = self._revisions.get_deleted_logs(workload)
-        if missing := {log: label for log, label in labels.items() if label.lower() not in agreed}:
-            flags = " ".join(f"--delete-data {quote(label)}" for label in missing.values())
-            raise RuntimeError(
-                f"its program has left {' and '.join(missing)} with the latest rows of a database, and this change "
-                "would lose them; to keep them, empty that log while the app is idle, as with SQLite's "
-                f"pragma wal_checkpoint(truncate), and try again; to go on without them, give {flags}"
-            )
+        if missing := [log for log in dict.fromkeys(logs) if f"{service}:{log}".lower() not in agreed]:
+            raise RuntimeError(describe_left_logs(service, missing))
         for target, loan in leaving.items():
             if self._list_suffixes(task, loan):
                 self._collect(task, target, loan)

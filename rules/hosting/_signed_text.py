@@ -178,12 +178,12 @@ def read_needs_snapshot(json: str) -> int:
     return value if type(value) is int else 0
 
 
-def read_deleted_logs(json: str) -> frozenset[str]:
-    """Return the logs of databases that a revision may delete, each as ``SERVICE:PATH`` in lower case."""
+def read_deleted_logs(json: str) -> list[str]:
+    """Return the logs of databases that a revision may delete, each as ``SERVICE:PATH``."""
     listed = parse_json_object(json, "json").get(DELETE_LOGS) if DELETE_LOGS in json else None
     if not isinstance(listed, list):
-        return frozenset()
-    return frozenset(label.lower() for label in listed if isinstance(label, str))
+        return []
+    return [label for label in listed if isinstance(label, str)]
 
 
 def read_sharing(json: str) -> Sharing:

@@ -6,6 +6,7 @@ from functools import partial
 from ... import rules
 from ...errors import Conflict, PermissionDenied
 from ...rules import PaymentReturned, Purpose, Retried
+from ...rules.hosting._database_logs import warn_of_shared_logs
 from ..page._labels import noun_of
 from ..page._money import amount_of, money_after, parts_of, payments_in
 from ..page._parts import items_of
@@ -32,7 +33,7 @@ def delete_page(page: PageRequest) -> PageData:
     summary = [*summary_of(page, case), otherwise(page, case)]
     if page.shows_money:
         summary.append(("Money", money))
-    summary += keep_in_mind(warnings_in(page, case))
+    summary += keep_in_mind(warnings_in(page, case), warn_of_shared_logs(case.reservation.results))
     summary.append(("Afterwards", afterwards(page, case, Purpose.delete)))
     sent = _send(page, lambda: page.calls.sign_delete(reservation_id=case.reservation.id), loses=True)
     return {**heading(page, question, summary), **sent, "button": "Delete"}

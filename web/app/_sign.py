@@ -8,6 +8,7 @@ from ...apps._guards import warn_of_deleted_backups
 from ...common.words import DAY, date
 from ...errors import Conflict, InputError
 from ...rules import PURPOSE_OF, Answer, Answered, Case, Purpose
+from ...rules.hosting._database_logs import warn_of_shared_logs
 from ..change._review import revision_page
 from ..page._labels import line_of
 from ..page._money import describe_late_confirmation, money_after, monthly_price, payments_in, without_proposal
@@ -76,6 +77,7 @@ def sign_page(page: PageRequest) -> PageData:
     remarks = _replaced(page, tid) if purpose in EXTENDING and not is_new else []
     if purpose is Purpose.delete:
         app = page.calls.reservation_get(reservation_id=reservation_id, status=True, current=True)
+        remarks += warn_of_shared_logs(app.reservation.results)
         remarks += warn_of_deleted_backups(app)
     summary += keep_in_mind(warnings_in(page, case, until if is_new else 0), remarks)
     payments = payments_in(page, case, number if purpose in EXTENDING else 0, tid) if purpose in PAYMENTS else []

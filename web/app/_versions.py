@@ -10,6 +10,7 @@ from ...models.replies import Revision
 from ...rules import SIGNING, Case, NextAction, PaymentState, Proposal, Purpose
 from ...rules.money._due import is_private
 from ..change._diff import in_short, losses_of
+from ..change._review import text_of
 from ..page._draft_manager import calls_of
 from ..page._labels import as_typed
 from ..page._money import payments_in, sum_of
@@ -90,7 +91,7 @@ def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, 
         "waits_for": rules.who_signs(case.with_terms(requests=()), page.person),
         "cost": cost,
         "plan": [in_short(each.kind, str(each), each.fields) for each in rules.plan_of(case, proposal) if is_party],
-        "losses": losses_of(case, proposal) if is_party else [],
+        "losses": losses_of(case, proposal, text_of(page, case, proposal.number)) if is_party else [],
         "decline": sign_path(case.reservation.id, Purpose.decline, tid, proposal.number) if may_decline else "",
     }
 

@@ -74,7 +74,8 @@ def own_review(
     review = _review(page, ahead, number, (Purpose.change, tid), text, proposal, change.data)
     services = " and ".join(name_of(case, service) for service in sorted(only))
     subject = f"{services} of {line_of(case)}" if services else line_of(case)
-    button = "Sign, and go on without that data" if plan.objection or review["hidden"] else "Sign the change"
+    loses_data = plan.objection or review["hidden"] or review["losses"]
+    button = "Sign, and go on without that data" if loses_data else "Sign the change"
     return {
         **review,
         "question": f"{verb} {subject}?",
@@ -174,7 +175,7 @@ def _review(
         "changes": changes,
         "stays": what_stays(case, shown, changes, shows_end=page.shows_end(case)) if shown and not replacement else "",
         "replacement": replacement,
-        "losses": losses_of(case, shown) if shown else [],
+        "losses": losses_of(case, shown, text) if shown else [],
         "hidden": hidden,
         "data_remarks": data_remarks,
         "price": _price_of(page, ahead, growth, tid, farmer),

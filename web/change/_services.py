@@ -1,4 +1,4 @@
-"""Update…, Recreate…, Stop… and Start…: changes that need no form, so their link leads straight to the review."""
+"""The changes that need no form, such as Update… and Stop…. Their links lead straight to the review."""
 
 from typing import NamedTuple
 
@@ -53,3 +53,16 @@ def services_page(page: PageRequest) -> PageData:
     if verb == "stop" and page.shows_money:
         remarks = ("Its files, its addresses and its price stay.",)
     return own_review(page, plan, action.label, [], remarks=remarks, only=numbers if names else ())
+
+
+def without_logs_page(page: PageRequest) -> PageData:
+    """Return the review of another try of a change that has failed because it would lose the log of a database.
+
+    Raises:
+        Redirect: the page of the app, for the button "Back", or if no change has failed for that reason.
+    """
+    planner = changeable(page)
+    plan = planner.plan_without_logs()
+    if page.form is not None or not plan.text:
+        raise Redirect(f"/reservations/{planner.base.id}")
+    return own_review(page, plan, "Change", [])

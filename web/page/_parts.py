@@ -8,6 +8,7 @@ from ...actors import sees_secrets
 from ...actors.transactions._status import read_running_options
 from ...common.words import count
 from ...rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
+from ...rules.hosting._database_logs import read_left_logs
 from ...rules.reservation._reports import is_in_pool
 from ...rules.status._exits import Uptime, explain_uptime
 from ...rules.status._reach import describe_reach
@@ -55,6 +56,11 @@ class Item(NamedTuple):
     def message(self) -> str:
         """The message of its node."""
         return self.status.message
+
+    @property
+    def has_left_log(self) -> bool:
+        """Whether its node has refused a change, as that would lose the log of a database."""
+        return bool(read_left_logs(self.message))
 
     @property
     def word(self) -> str:

@@ -26,6 +26,7 @@ def test_only_the_revision_that_she_agrees_to_may_delete_a_log(choir):
     assert client.plan_up("compose.yaml", delete_data=consent).text == ""
     assert json.loads(client.plan_rollback("choir", delete_data=consent).text)["delete_logs"] == consent
     assert "delete_logs" not in client.plan_rollback("choir").text
+    assert "delete_logs" not in client.plan_stop("choir").text
 
 
 def test_plans_warn_of_a_second_writer_of_a_shared_database_and_of_the_log_that_its_last_one_leaves(grid):

@@ -53,6 +53,13 @@ def test_a_co_signer_sees_the_plan_and_the_container(co_signed):
     assert co_signed.run("reservation sign change 1 --key bob --json", 1).error["kind"] == "conflict"
 
 
+def test_a_co_signer_is_told_of_a_log_that_the_revision_may_delete(co_signed):
+    co_signed.edit("nginx:2", "nginx:3", "order.yaml")
+    co_signed.up("order.yaml --delete-data web:/app/App.db-wal", 3)
+    out = co_signed.run("reservation sign change 1 --key bob --revision 3").out
+    assert "deletes the log web:/app/App.db-wal" in out
+
+
 def test_up_again_keeps_the_revision_that_waits_and_the_old_file_takes_it_back(co_signed, monkeypatch):
     monkeypatch.setenv("PASSWORD", "another one")
     co_signed.up("order.yaml", 3)
