@@ -17,6 +17,8 @@ import msgspec
 from ...common.private_files import replace_private_file
 from ...errors import Conflict
 from ...rules import File, WorkloadOptions, find_mountpoint
+from ...rules.hosting._data_copies import list_copied_folders
+from ...rules.hosting._data_layout import SIDE_SUFFIXES
 from ..containers._arguments import name_copy, normal_path, read_only_mounts
 from ..containers._volume_populate import open_folder
 from ..system._process import short_hash
@@ -58,6 +60,7 @@ class Copies(msgspec.Struct, omit_defaults=True):
     covering: set[str] = set()  # the paths at which a copy has taken the place of a volume
     digests: dict[str, str] = {}  # of all ``files`` of that version as they were ordered, by path
     version: str = ""  # as `identify_version` names it
+    unmounted: list[str] = []  # those of ``folders`` that only single files are mounted in. No plan warns of them.
 
 
 def load_copies(workload: LocalWorkload) -> Copies:
@@ -87,7 +90,9 @@ def describe_copies(workload: LocalWorkload, options: WorkloadOptions, layer: Ma
         is_covered = find_mountpoint([*_TEMPORARY, *volumes, *folders], parent)
         if image_layers and not is_covered and not _has_entries(image_layers, parent):
             folders.append(parent)
-    copies = Copies(workload.since, mounted, folders)
+    copied_folders = list_copied_folders(workload.options, workload.options)
+    unmounted = [folder for folder in folders if not find_mountpoint(copied_folders, folder)]
+    copies = Copies(workload.since, mounted, folders, unmounted=unmounted)
     note_digests(copies, workload, options)
     return copies
 
@@ -114,11 +119,17 @@ def list_written_copies(workload: LocalWorkload) -> list[str]:
 
 
 def list_written_folders(workload: LocalWorkload) -> list[str]:
-    """Return the copied folders in which a container has made files. Those go with its root file system."""
+    """Return the copied folders in which a container has made files. Those go with its root file system.
+
+    The log of a single file does not count, as `DatabaseLogs` looks at that once the program has ended.
+    """
     written = []
-    for folder in load_copies(workload).folders:
+    copies = load_copies(workload)
+    for folder in copies.folders:
+        singles = [copy.path for copy in copies.mounted if folder in copies.unmounted]
+        logs = [posixpath.basename(path) + suffix for path in singles for suffix in SIDE_SUFFIXES]
         with suppress(Conflict, OSError):  # its disk is not mounted yet, or the program is changing the folder
-            if list_written(workload, folder, _NO_DATA, lambda _seconds: None):
+            if list_written(workload, folder, (*_NO_DATA, *logs), lambda _seconds: None):
                 written.append(folder)
     return written
 

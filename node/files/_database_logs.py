@@ -384,7 +384,8 @@ def _list_lost_logs_of_copies(workload: LocalWorkload, record: Record) -> list[s
     earlier = workload.at(copies.since).load_record()
     if earlier is None or earlier.fingerprint == record.fingerprint:  # then this version takes that root over
         return []
-    homes = [*copies.folders, *(normal_path(mount["mountpoint"]) for mount in workload.spec["volumes"])]
+    copied_folders = [folder for folder in copies.folders if folder not in copies.unmounted]
+    homes = [*copied_folders, *(normal_path(mount["mountpoint"]) for mount in workload.spec["volumes"])]
     logs = [log for beside in find_logs_of_copies(workload).values() for log in beside]
     return [log for log in logs if not find_mountpoint(homes, posixpath.dirname(log))]
 

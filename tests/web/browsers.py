@@ -132,6 +132,14 @@ def join(page, name):
     return file
 
 
+def log_in(page, world):
+    """Log in as Alice with her key, and go on to her first app."""
+    page.goto("/login?by=key&next=/reservations/1")
+    page.get_by_label("Your name", exact=True).last.fill("alice.3bot")
+    page.get_by_role("textbox", name="Your key").fill(world.alice.key.seed_hex())
+    page.locator("#add-key").get_by_role("button", name="Log in").click()
+
+
 def add_key(page, person):
     """Store the key of a person in the browser, on the page to sign."""
     page.get_by_label("Sign with the key of").fill(person.key.seed_hex())

@@ -6,7 +6,7 @@ from support.revisions import FEATURES, App, offer_change
 from support.waiting import until
 from support.world import World, node
 
-from ..browsers import browser, expect, findings, open_page
+from ..browsers import browser, expect, findings, log_in, open_page
 from .steps import CRASH, add_device, with_ssh
 
 __all__ = ["browser", "open_page"]
@@ -24,13 +24,6 @@ def app():
         with_ssh(world)
         add_device(made)
         yield made
-
-
-def log_in(page, world):
-    page.goto("/login?by=key&next=/reservations/1")
-    page.get_by_label("Your name", exact=True).last.fill("alice.3bot")
-    page.get_by_role("textbox", name="Your key").fill(world.alice.key.seed_hex())
-    page.locator("#add-key").get_by_role("button", name="Log in").click()
 
 
 @pytest.mark.long
