@@ -1,7 +1,7 @@
 """What a plan of `up` takes over from the running reservation: sealed values, and options that no file can set."""
 
 from ..errors import InputError, Problem
-from ..rules import image_form, parse_gwid
+from ..rules import image_form
 from ..rules.hosting._build_record import BuildRecord
 from ..rules.hosting._signed_text import Sharing, append_field
 from ._plan import Plan
@@ -58,7 +58,8 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
     """Copy the options that no file can set. Retry a failed container that is otherwise unchanged."""
     listed = {entry["workload_id"]: entry for entry in made.data["options"]}
     current = present.current.of("containers")
-    retried = present.list_retried() | _list_misrouted(made, present)
+    published = {(site["workload_id"], site["port"]) for site in made.data.get("publish", ())}
+    retried = present.list_retried() | present.list_misrouted(published)
     if project.from_docker:
         made.data["awaits_data"] = True
     for container in made.spec.select("containers"):
@@ -107,21 +108,6 @@ def postpone_hardening(made: Plan, present: RevisionBase) -> list[str]:
             name = options.get("name") or f"workload {fields['workload_id']}"
             warnings.append(f"Warning: {name} gets no-new-privileges only with its next change, or --force-recreate.")
     return warnings
-
-
-def _list_misrouted(made: Plan, present: RevisionBase) -> set[int]:
-    """Return the services whose nodes would go on waiting for a port that the plan no longer publishes.
-
-    Only the gateway hears that a name has another port, so a service on another node needs a new attempt.
-    """
-    unready = {
-        parse_gwid(workload.workload_id).workload_id: workload.node_id
-        for workload in present.reply.status.workloads
-        if workload.status != "ok"
-    }
-    published = {(site["workload_id"], site["port"]) for site in made.data.get("publish", ())}
-    dropped = [site for site in present.current.sites if (site.workload_id, site.port) not in published]
-    return {site.workload_id for site in dropped if unready.get(site.workload_id, site.node_id) != site.node_id}
 
 
 def prevent_starts(made: Plan, present: RevisionBase | None) -> None:

@@ -1,7 +1,7 @@
 """Reads the base of the next revision: the current revision, the pending one, and the ids and addresses in use."""
 
 import json
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from typing import Any, NamedTuple, Self
@@ -239,6 +239,20 @@ class RevisionBase:
         workloads = self.reply.status.workloads
         failures = [workload for workload in workloads if refine_status(workload) == "error" or workload.reverted]
         return {rules.parse_gwid(workload.workload_id).workload_id for workload in failures}
+
+    def list_misrouted(self, published: Collection[tuple[int, int]]) -> set[int]:
+        """Return the services whose nodes would go on waiting for a port that is no longer published.
+
+        ``published`` has the id and the port of each public name. Only a gateway hears that a name has another port,
+        so a service on another node needs a new attempt.
+        """
+        unready = {
+            rules.parse_gwid(workload.workload_id).workload_id: workload.node_id
+            for workload in self.reply.status.workloads
+            if workload.status != "ok"
+        }
+        dropped = [site for site in self.current.sites if (site.workload_id, site.port) not in published]
+        return {site.workload_id for site in dropped if unready.get(site.workload_id, site.node_id) != site.node_id}
 
     def refuse_unrestored(self) -> None:
         """Raise `Conflict` if a restore has failed, and the app has not got its earlier data back."""

@@ -6,7 +6,7 @@ They need no private key, so the dashboard can write them for a customer who sig
 import json
 from collections.abc import Mapping, Sequence
 from copy import deepcopy
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from math import ceil
 
 from ...errors import Conflict, InputError, NotFound
@@ -70,8 +70,12 @@ def edit(manager: Manager, present: RevisionBase, edits: Edits, now: int) -> Cha
         InputError: with the path of each invalid field, or the location of an invalid public name.
     """
     data = _copy_without_sites(present)
+    sites = _edit_sites(manager, present, edits)
+    misrouted = present.list_misrouted({(site.workload_id, site.port) for site in sites})
     for position, fields in enumerate(data["containers"]):
         if changes := edits.containers.get(fields["workload_id"]):
+            if fields["workload_id"] in misrouted:
+                changes = replace(changes, is_new_attempt=True)
             container = TypedEntry(fields, ensure_options(data, fields["workload_id"]))
             _check_login(container, changes, f"data_reservation.containers[{position}].flist")
             _edit_container(container, changes)
@@ -85,7 +89,7 @@ def edit(manager: Manager, present: RevisionBase, edits: Edits, now: int) -> Cha
     if edits.share is not None:
         data["share"] = edits.share
         data["missing_folders"] = {}
-    if sites := _edit_sites(manager, present, edits):
+    if sites:
         data["publish"] = sites
     change = propose(manager, present, data, (), now)
     if any(changes.moved_mounts or changes.new_volumes for changes in edits.containers.values()):

@@ -17,6 +17,7 @@ import msgspec
 from ...common.private_files import replace_private_file
 from ...errors import Conflict
 from ...rules import File, WorkloadOptions, find_mountpoint
+from ...rules.hosting._build_record import BuildRecord
 from ...rules.hosting._data_copies import list_copied_folders
 from ...rules.hosting._data_layout import SIDE_SUFFIXES
 from ..containers._arguments import name_copy, normal_path, read_only_mounts
@@ -90,8 +91,9 @@ def describe_copies(workload: LocalWorkload, options: WorkloadOptions, layer: Ma
         is_covered = find_mountpoint([*_TEMPORARY, *volumes, *folders], parent)
         if image_layers and not is_covered and not _has_entries(image_layers, parent):
             folders.append(parent)
-    copied_folders = list_copied_folders(workload.options, workload.options)
-    unmounted = [folder for folder in folders if not find_mountpoint(copied_folders, folder)]
+    signed = workload.options
+    hers = [*list_copied_folders(signed, signed), *BuildRecord.read(signed.secrets).code_folders]
+    unmounted = [folder for folder in folders if not find_mountpoint(hers, folder)]
     copies = Copies(workload.since, mounted, folders, unmounted=unmounted)
     note_digests(copies, workload, options)
     return copies

@@ -238,9 +238,8 @@ class Filling:
         if self._version not in self._record.versions:
             return ""
         for conflict in reversed(self._record.conflicts):
-            if (conflict.path, conflict.cause, conflict.base) == (path, "edit", digest) and self.tree.stat(
-                conflict.aside
-            ):
+            is_of_this_file = (conflict.path, conflict.cause, conflict.base) == (path, "edit", digest)
+            if is_of_this_file and self.tree.stat(conflict.aside):
                 self._record.conflicts.remove(conflict)
                 return conflict.aside
         return ""

@@ -125,6 +125,14 @@ def test_a_sealed_command_stays_and_a_sealed_login_goes_to_no_other_registry(app
     assert touched(sign_review(app, submit(CHANGE, image_4="registry.example/web:2"))) == ["flist"]
 
 
+def test_a_corrected_port_starts_the_service_anew_that_waits_for_the_wrong_one(new_world, choir, submit):
+    web = choir.number("web")
+    assert "attempt" not in touched(sign_review(choir, submit(CHANGE, {f"port-{web}-1": "8080"})))
+    choir.work()
+    new_world.report(f"1-{web}", new_world.north, "error", message="it does not listen on its published port 8080")
+    assert "attempt" in touched(sign_review(choir, submit(CHANGE, {f"port-{web}-1": "80"})))
+
+
 @pytest.mark.usefixtures("app")
 def test_each_error_is_reported_at_its_field(submit):
     typed = {"image-4": "NGINX", "cpu-4": "0", "memory-4": "much", "command-4": "a | b", "variables-4": "MODE"}
