@@ -11,8 +11,8 @@ from ..drafts.revisions._code_folders import allow_deleting_logs, check_code_fol
 from ..drafts.revisions._data import add_data_plan
 from ..errors import Conflict, InputError
 from ..models.manager import Manager
-from ..rules.hosting._database_logs import read_left_logs
 from ..rules.hosting._signed_text import read_deleted_logs
+from ..rules.status._database_logs import read_left_logs
 from ..rules.status._workloads import read_phase
 from ._app import find_absent_nodes, is_live, select_own_workloads
 from ._context import Context, list_own_tasks

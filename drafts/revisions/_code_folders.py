@@ -11,8 +11,8 @@ from shlex import quote
 from ...errors import Conflict, WorkloadManagerError, printable
 from ...rules import DataChange, format_gwid, report_of
 from ...rules.hosting._data_copies import HOW_TO_KEEP
-from ...rules.hosting._database_logs import is_log_label
 from ...rules.hosting._signed_text import DELETE_LOGS, append_field
+from ...rules.status._database_logs import is_log_label
 from ...schema import brief
 from ._propose import DELETE_DATA, Change
 

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Protocol
 
 from ...rules.hosting._data_layout import SINGLE_FILE, find_mountpoint
-from ...rules.hosting._database_logs import describe_left_logs
+from ...rules.status._database_logs import describe_left_logs
 from ..containers._arguments import normal_path
 from ..containers._dependencies import Dependencies, missing_volume
 from ..containers._volume_populate import open_folder, path_to

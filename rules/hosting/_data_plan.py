@@ -19,12 +19,16 @@ from ..reservation._reports import report_of
 from ._build_record import BuildRecord
 from ._data_copies import list_copies, list_folders_without_volume, plan_copied_folders, plan_copies
 from ._data_layout import find_mountpoint, is_within, list_moves, locate
-from ._database_logs import LOG_STAYS_BEHIND
 from ._plan import is_replaced
 from ._registries import program_of
 
 _POSTGRES = re.compile(r"docker://docker\.io/library/postgres:(?:([0-9]+)|latest|alpine).*")
 _SHARED_INSTEAD = "a folder of the server takes its place"
+LOG_STAYS_BEHIND = (
+    "lacks its latest rows, if it is a database that its program does not close. The node keeps that log, "
+    "and gives it to the next service that mounts this file"
+)
+"""What becomes of a shared file whose container is deleted, as the reason of a `DataChange`."""
 _POSTGRES_MOVED_IN = 18  # the version whose image has its ``VOLUME`` one folder higher
 
 Fate = Literal["moved", "at risk", "unmounted", "abandoned", "deleted", "discarded"]

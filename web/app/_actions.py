@@ -6,7 +6,7 @@ from functools import partial
 from ... import rules
 from ...errors import Conflict, PermissionDenied
 from ...rules import PaymentReturned, Purpose, Retried
-from ...rules.hosting._database_logs import warn_of_shared_logs
+from ...rules.status._database_logs import warn_of_shared_logs
 from ..page._labels import noun_of
 from ..page._money import amount_of, money_after, parts_of, payments_in
 from ..page._parts import items_of

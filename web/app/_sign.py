@@ -8,7 +8,7 @@ from ...apps._guards import warn_of_deleted_backups
 from ...common.words import DAY, date
 from ...errors import Conflict, InputError
 from ...rules import PURPOSE_OF, Answer, Answered, Case, Purpose
-from ...rules.hosting._database_logs import warn_of_shared_logs
+from ...rules.status._database_logs import warn_of_shared_logs
 from ..change._review import revision_page
 from ..page._labels import line_of
 from ..page._money import describe_late_confirmation, money_after, monthly_price, payments_in, without_proposal

@@ -8,8 +8,8 @@ from ...actors import sees_secrets
 from ...actors.transactions._status import read_running_options
 from ...common.words import count
 from ...rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
-from ...rules.hosting._database_logs import read_left_logs
 from ...rules.reservation._reports import is_in_pool
+from ...rules.status._database_logs import read_left_logs
 from ...rules.status._exits import Uptime, explain_uptime
 from ...rules.status._reach import describe_reach
 from ...schema import NOT_SET

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from support.revisions import App
 
-from workloadmanager.rules.hosting._database_logs import describe_left_logs, read_left_logs
+from workloadmanager.rules.status._database_logs import describe_left_logs, read_left_logs
 
 from ..choir import sign_review
 from .steps import app, shown, submit, touched

@@ -10,15 +10,10 @@ from collections.abc import Iterable, Sequence
 from ...errors import printable
 from ...models.documents import Result
 from ...schema import brief
+from ..hosting._data_layout import LOG_SUFFIXES
+from ..hosting._data_plan import LOG_STAYS_BEHIND
+from ..hosting._signed_text import read_deleted_logs
 from ..reservation._reports import report_of
-from ._data_layout import LOG_SUFFIXES
-from ._signed_text import read_deleted_logs
-
-LOG_STAYS_BEHIND = (
-    "lacks its latest rows, if it is a database that its program does not close. The node keeps that log, "
-    "and gives it to the next service that mounts this file"
-)
-"""What becomes of a shared file whose container is deleted, as the reason of a `DataChange`."""
 
 _REFUSAL_START = "its program has left "
 _FLAG = re.compile(r"--delete-data ((?:[^\s'\";]+|'[^']*'|\"'\")+)")  # with a label as `shlex.quote` writes it
