@@ -13,7 +13,7 @@ PIP    := -m pip --disable-pip-version-check --quiet install --no-compile
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo demo-web demo-gedis shell install test lint types format stubs docs clean
+.PHONY: help demo demo-web demo-gedis shell install test lint types format stubs docs site clean
 .PHONY: ci processes gevent browsers sweeps nodes trials readme
 .PHONY: release machine failover threebot lowest newest compatibility record-surface last-release released
 .PHONY: long-tests long-others long-nodes short-fuzz kernel bench long explore crash costs data soak fuzz mutants coverage
@@ -71,8 +71,11 @@ docs: install  ## write the generated parts of the manual: the state diagram, ca
 	$(BIN)/python scripts/write_reference.py
 	$(BIN)/python scripts/write_commands.py
 
+site: install  ## build the manual as a site with search, in .site/html; a dead link fails it
+	$(BIN)/python scripts/build_site.py $(ARGUMENTS)
+
 clean:  ## remove everything that these targets made
-	rm -rf $(VENV) build dist *.egg-info .pytest_cache .mypy_cache .ruff_cache .hypothesis .benchmarks
+	rm -rf $(VENV) build dist .site *.egg-info .pytest_cache .mypy_cache .ruff_cache .hypothesis .benchmarks
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 ##@ Test it as CI does
@@ -86,8 +89,8 @@ processes: install  ## run the tests that start other programs: servers, Postgre
 gevent: install  ## run tests of the eleven calls, of embedding and of both protocols again, under gevent
 	$(BIN)/python scripts/pytest_under_gevent.py -m "not long and not sweep" $(GEVENT_TESTS) $(ARGUMENTS)
 
-browsers: install  ## run the tests of the dashboard in Chromium
-	$(TEST) -m "browser and not long" tests/web $(ARGUMENTS)
+browsers: install  ## run the tests of the dashboard and of the manual's site in Chromium
+	$(TEST) -m "browser and not long" tests/web tests/docs $(ARGUMENTS)
 
 sweeps: install  ## run the tests that go through many cases, or through long scenarios
 	$(TEST) -m "sweep and not long" $(ARGUMENTS)
@@ -200,7 +203,7 @@ define install
 endef
 
 comma := ,
-TESTS := all$(comma)test$(comma)lint
+TESTS := all$(comma)test$(comma)lint$(comma)site
 # The tests of the core, and for each library that the core does not use, a file of tests that does.
 LIBRARY_TESTS := tests/schema tests/rules tests/actors tests/bcdb/test_bcdb_archive.py tests/bcdb/test_bcdb_contract.py \
 	tests/cli/keys/test_cli_keys.py tests/cli/customer/test_cli_order_files.py tests/cli/operator/test_cli_shell.py \
