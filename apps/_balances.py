@@ -1,4 +1,4 @@
-"""Deposits, transfers and statements of prepaid balances, from what people type (``docs/reference/balances.md``)."""
+"""Deposits, transfers and statements of prepaid balances, from what people type (``docs/paying.md``, "Balances")."""
 
 from __future__ import annotations
 

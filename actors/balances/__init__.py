@@ -1,4 +1,4 @@
-"""Prepaid balances in the store (``docs/reference/balances.md``). Start with `_book`.
+"""Prepaid balances in the store (``docs/paying.md``, "Balances"). Start with `_book`.
 
 Unlike the documents of ``derived``, these are never rebuilt: a sum that lacks a reservation would be too high.
 """

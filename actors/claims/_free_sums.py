@@ -1,4 +1,4 @@
-"""What accept rules have given each customer for free, for their limits (``docs/reference/money.md``).
+"""What accept rules have given each customer for free, for their limits (``docs/prices.md``, "Accept rules").
 
 A customer's sum at a farmer is made from her reservations when a limit first needs it. From then on, each change of a
 reservation updates it in the same transaction.

@@ -1,4 +1,4 @@
-"""The limits on one customer's unpaid reservations (``docs/reference/money.md``)."""
+"""The limits on one customer's unpaid reservations (``docs/prices.md``, "Unpaid reservations")."""
 
 from typing import NamedTuple
 

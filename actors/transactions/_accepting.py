@@ -1,4 +1,4 @@
-"""Previews what farmers' accept rules would start, and applies them again (``docs/reference/money.md``)."""
+"""Previews what farmers' accept rules would start, and applies them again (``docs/prices.md``)."""
 
 from collections.abc import Collection
 from contextlib import suppress

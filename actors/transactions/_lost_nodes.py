@@ -1,4 +1,4 @@
-"""Nodes that are offline, marked as lost, or back (``docs/reference/expiry.md``)."""
+"""Nodes that are offline, marked as lost, or back (``docs/complaints.md``, "Mark a node as lost")."""
 
 from collections.abc import Collection
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""Keeps an outage or a restore of the server from using up grace periods (``docs/reference/expiry.md``)."""
+"""Keeps an outage or a restore of the server from using up grace periods (``docs/paying.md``)."""
 
 from contextlib import suppress
 from functools import partial

@@ -1,4 +1,4 @@
-"""Makes sure that a signer signs the price and the end that she saw (``docs/reference/money.md``, "Payments").
+"""Makes sure that a signer signs the price and the end that she saw (``docs/paying.md``, "Payments").
 
 A customer can replace her extension request after a signer has read it. So a request that replaced an unanswered one
 is only signed if the signer gives its end or its amount, or confirms it at a terminal.

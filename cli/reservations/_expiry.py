@@ -1,4 +1,4 @@
-"""What commands say about the end of a reservation, and its grace period (``docs/reference/expiry.md``)."""
+"""What commands say about the end of a reservation, and its grace period (``docs/paying.md``)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The calls about prepaid balances (``docs/reference/balances.md``)."""
+"""The calls about prepaid balances (``docs/paying.md``, "Balances")."""
 
 from collections.abc import Iterator
 from concurrent.futures import Future

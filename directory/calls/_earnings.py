@@ -1,4 +1,4 @@
-"""The call `farms_earnings` (``docs/reference/money.md``, "Earnings")."""
+"""The call `farms_earnings` (``docs/prices.md``, "See what you have earned")."""
 
 from collections import defaultdict
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""How long a new reservation runs if its customer names no duration (``docs/reference/money.md``, "Private farms")."""
+"""How long a new reservation runs if its customer names no duration (``docs/prices.md``, "Private farms")."""
 
 from contextlib import suppress
 

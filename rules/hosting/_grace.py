@@ -1,4 +1,4 @@
-"""Which grace period a new reservation gets (``docs/reference/expiry.md``)."""
+"""Which grace period a new reservation gets (``docs/paying.md``)."""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,4 @@
-"""What a customer can change to take her data away, whatever her farmer says (``docs/reference/suspension.md``)."""
+"""What a customer can change to take her data away, whatever her farmer says (``docs/complaints.md``)."""
 
 from ..reservation._case import Case, Proposal
 from ._plan import plan_of

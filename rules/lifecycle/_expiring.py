@@ -1,4 +1,4 @@
-"""Conditions and effects of the table of states, for the expiry and its grace period (``docs/reference/expiry.md``).
+"""Conditions and effects of the table of states, for the expiry and its grace period (``docs/paying.md``).
 
 The first lines of their docstrings are printed on the page ``docs/reference/states.md``.
 """

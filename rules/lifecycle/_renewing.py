@@ -1,4 +1,4 @@
-"""Standing renewals: when the server asks for an extension in the name of its signers (``docs/reference/expiry.md``).
+"""Standing renewals: when the server asks for an extension in the name of its signers (``docs/paying.md``).
 
 The first lines of the docstrings of conditions and effects are printed on the page ``docs/reference/states.md``.
 """

@@ -1,4 +1,4 @@
-"""Conditions and effects of the table of states, for what farmers decide alone (``docs/reference/suspension.md``).
+"""Conditions and effects of the table of states, for what farmers decide alone (``docs/complaints.md``).
 
 The first lines of the docstrings are printed on the page ``docs/reference/states.md``.
 """

@@ -1,4 +1,4 @@
-"""The text with which a farmer signs money that he has received or returned (``docs/reference/balances.md``)."""
+"""The text with which a farmer signs money that he has received or returned (``docs/prices.md``, "Deposits")."""
 
 import json
 import re

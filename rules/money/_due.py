@@ -1,4 +1,4 @@
-"""What a reservation asks its farmers for now, and what that costs (``docs/reference/money.md``)."""
+"""What a reservation asks its farmers for now, and what that costs (``docs/paying.md``)."""
 
 from collections.abc import Collection, Iterator, Mapping
 from decimal import Decimal

@@ -1,4 +1,4 @@
-"""What the payments of a reservation add to the earnings of farms (``docs/reference/money.md``, "Earnings")."""
+"""What the payments of a reservation add to the earnings of farms (``docs/prices.md``, "See what you have earned")."""
 
 from collections.abc import Iterator
 from decimal import Decimal

@@ -1,4 +1,4 @@
-"""The payments of a reservation, as its status lists them (``docs/reference/money.md``, "Payments")."""
+"""The payments of a reservation, as its status lists them (``docs/paying.md``, "Payments")."""
 
 import msgspec
 

@@ -1,4 +1,4 @@
-"""What a reservation costs (``docs/reference/money.md``, "Prices").
+"""What a reservation costs (``docs/paying.md``, "How a price is computed").
 
 Farms have prices for 30 days and one core, or one GiB of memory or disk. Amounts are rounded up to the smallest unit of
 their currency.

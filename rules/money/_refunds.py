@@ -1,4 +1,4 @@
-"""Computes refunds (``docs/reference/money.md``, "Refunds"). The arithmetic is in `split_bill`.
+"""Computes refunds (``docs/paying.md``, "Refunds"). The arithmetic is in `split_bill`.
 
 Each part of a bill has run, is still to run, was forfeited by the customer, or is owed to the customer. Amounts are
 integers in the smallest unit of the currency, so the parts add up exactly.

@@ -1,4 +1,4 @@
-"""What is left of a reservation that only some of its farmers have extended (``docs/reference/expiry.md``)."""
+"""What is left of a reservation that only some of its farmers have extended (``docs/paying.md``)."""
 
 from ._case import Case
 from ._enums import NextAction, WorkloadKind

@@ -1,4 +1,4 @@
-"""What suspensions, refusals and retiring nodes mean for a reservation (``docs/reference/suspension.md``)."""
+"""What suspensions, refusals and retiring nodes mean for a reservation (``docs/complaints.md``)."""
 
 from collections.abc import Callable
 

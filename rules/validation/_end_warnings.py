@@ -1,4 +1,4 @@
-"""Warnings about ends that do not fit together, and about what an extension would do (``docs/reference/expiry.md``)."""
+"""Warnings about ends that do not fit together, and about what an extension would do (``docs/paying.md``)."""
 
 from collections.abc import Iterator
 

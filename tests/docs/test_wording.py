@@ -29,7 +29,7 @@ def list_customer_pages():
     headings = ("Start", "Run an app", "For customers")
     sections = [index.partition(f"## {heading}\n")[2].partition("\n#")[0] for heading in headings]
     pages = re.findall(r"\(([\w/-]+\.md)\)", "".join(sections))
-    assert {"first-app.md", "deploy.md", "reference/money.md"} <= set(pages)
+    assert {"first-app.md", "deploy.md", "paying.md", "reference/revisions.md"} <= set(pages)
     return pages
 
 
@@ -47,7 +47,7 @@ def test_planted_protocol_words_are_found():
     assert find_protocol_words(text) == {"sign_change", "tid", "`base`", "next_action", "data_json"}
 
 
-@pytest.mark.parametrize("page", list_customer_pages())
+@pytest.mark.parametrize("page", [*list_customer_pages(), "prices.md"])
 def test_a_page_for_customers_has_no_protocol_words(page):
     """Such facts belong into registration.md, lists.md or status.md."""
     allowed = TYPED_IN_ORDER_FILES if page == "reference/order-files.md" else set()

@@ -1,4 +1,4 @@
-"""The page for a farm's accept rule: whose orders start without confirmation (``docs/reference/money.md``)."""
+"""The page for a farm's accept rule: whose orders start without confirmation (``docs/prices.md``)."""
 
 from collections.abc import Callable, Mapping
 from functools import partial

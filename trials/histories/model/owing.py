@@ -1,4 +1,4 @@
-"""The second implementation of the rules for refunds, written from ``docs/reference/money.md``.
+"""The second implementation of the rules for refunds, written from ``docs/paying.md``.
 
 The farms of these histories have no prices, so it counts seconds on nodes. `histories.year` checks amounts.
 """

@@ -1,4 +1,4 @@
-"""The second implementation of the rules for running reservations, written from ``docs/reference/expiry.md``."""
+"""The second implementation of the rules for running reservations, written from ``docs/paying.md``."""
 
 from __future__ import annotations
 

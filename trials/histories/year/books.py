@@ -1,4 +1,4 @@
-"""The books of the trial, written from ``docs/reference/money.md`` and not from the code that they check.
+"""The books of the trial, written from ``docs/paying.md`` and ``docs/prices.md``, not from the code that they check.
 
 They are told what people and nodes did, and when by the time that deadlines follow. Amounts are exact fractions.
 """

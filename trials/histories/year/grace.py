@@ -1,4 +1,4 @@
-"""The books of grace periods, written from ``docs/reference/expiry.md`` and not from the code that they check."""
+"""The books of grace periods, written from ``docs/paying.md`` and not from the code that they check."""
 
 from __future__ import annotations
 
