@@ -1,6 +1,6 @@
 """Builds the images of a Compose file on the customer's computer, for a registry or an upload.
 
-See ``docs/reference/builds.md``.
+See ``docs/build.md``.
 
 _choice       which services are built, and where their images go; begin here
 _context      the files of a build: their fingerprint, by which unchanged code is known, and their copy for the builder

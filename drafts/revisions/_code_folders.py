@@ -1,4 +1,4 @@
-"""Protects the files that an app has written beside its code (``docs/reference/builds.md``, "Data beside the code").
+"""Protects the files that an app has written beside its code (``docs/build.md``, "Data beside the code").
 
 Under Docker, a mount such as ``.:/app`` keeps them. `up` leaves that mount out, so they go with their container.
 So do the files that an app has made in a copied folder.

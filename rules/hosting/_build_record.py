@@ -1,4 +1,4 @@
-"""What `up` notes about the build and the mounts of a container, for later revisions (``docs/reference/builds.md``).
+"""What `up` notes about the build and the mounts of a container, for later revisions (``docs/build.md``).
 
 The facts are labels in the option ``secrets``, which every server and node takes, and which plans do not compare.
 """

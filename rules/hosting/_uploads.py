@@ -1,4 +1,4 @@
-"""Images that a customer uploads to her node, in place of a registry (``docs/reference/builds.md``).
+"""Images that a customer uploads to her node, in place of a registry (``docs/build.md``).
 
 The address of such an image ends with the digest of its manifest, so her signature covers its content and its size. The
 node keeps it in the volume `CODE_VOLUME` of her app, which is paid for, backed up and moved like any other.
