@@ -1,4 +1,4 @@
-"""Who holds the names below the domains of gateways (``docs/reference/public-names.md``, "Rules").
+"""Who holds the names below the domains of gateways (``docs/domains.md``, "Rules").
 
 Each name has a document with the reservations that publish it, and with those that did recently, the earliest first.
 A claim counts at its gateway and at all others of the same farmer, so it outlives a machine. It counts nowhere else, as

@@ -1,4 +1,4 @@
-"""Shows the published names of a reservation (``docs/reference/public-names.md``)."""
+"""Shows the published names of a reservation (``docs/domains.md``)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Parses the public names that customers ask for, such as ``choir:80`` (``docs/reference/public-names.md``)."""
+"""Parses the public names that customers ask for, such as ``choir:80`` (``docs/domains.md``)."""
 
 import re
 from collections.abc import Callable, Iterable, Mapping

@@ -1,6 +1,6 @@
 """Resolves requested public names to sites: a full host name, a gateway and a port.
 
-See ``docs/reference/public-names.md``.
+See ``docs/domains.md``.
 
 Each container has its names under ``publish``, until `complete` gathers them into the list of the signed JSON.
 """

@@ -1,4 +1,4 @@
-"""The names under which gateways publish containers (``docs/reference/public-names.md``)."""
+"""The names under which gateways publish containers (``docs/domains.md``)."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -40,7 +40,7 @@ class Share(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Site(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A port of a container that a gateway publishes under a name (``docs/reference/public-names.md``)."""
+    """A port of a container that a gateway publishes under a name (``docs/domains.md``)."""
 
     name: str  # a whole host name
     port: int

@@ -1,4 +1,4 @@
-"""How the published names of a reservation are doing (``docs/reference/public-names.md``)."""
+"""How the published names of a reservation are doing (``docs/domains.md``)."""
 
 from collections.abc import Mapping, Sequence
 

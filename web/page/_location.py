@@ -25,7 +25,7 @@ def list_places(page: PageRequest, case: Case, node_ids: Collection[str], *, wit
 def warn_of_relays(page: PageRequest, case: Case) -> Iterator[str]:
     """Yield a warning for each farmer who runs nothing of an app, and can read its traffic.
 
-    See ``docs/reference/public-names.md``.
+    See ``docs/domains.md``.
     """
     relays = _list_relays(case)
     hosts = {case.owner_of(placement.node_id) for placement in case.placements if placement.node_id not in relays}
