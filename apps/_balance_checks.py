@@ -1,4 +1,4 @@
-"""How far a customer's balances cover the copy of an app at another farmer (``docs/reference/backups.md``)."""
+"""How far a customer's balances cover the copy of an app at another farmer (``docs/backups.md``)."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

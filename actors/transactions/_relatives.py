@@ -1,4 +1,4 @@
-"""Reads the store, the backed-up apps and the successor of a reservation (``docs/reference/backups.md``)."""
+"""Reads the store, the backed-up apps and the successor of a reservation (``docs/backups.md``)."""
 
 from ...bcdb import Filter, Reader
 from ...rules import Case, NextAction

@@ -1,4 +1,4 @@
-"""Backups, restores and moves, as orders and revisions (``docs/reference/backups.md``). Begin with `_container`.
+"""Backups, restores and moves, as orders and revisions (``docs/backups.md``). Begin with `_container`.
 
     _repository  where snapshots go: a `Destination` gives each reservation a `Repository`, with its `Credentials`
     _store       a store, which is an app that keeps repositories: `list_stores`, and `admit` for a new repository

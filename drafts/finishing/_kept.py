@@ -1,6 +1,6 @@
 """The customer's own copies of what is sealed to a node: the field ``kept`` of a signed text.
 
-See ``docs/reference/backups.md``.
+See ``docs/backups.md``.
 
 Only its node can read a sealed value, so an app would die with that node. Each copy is sealed to the customer's public
 key, so the dashboard can write one, too. Its label names the original box and that key.

@@ -1,4 +1,4 @@
-"""Reads the settings of backups, as flags and ``x-workloadmanager`` have them (``docs/reference/backups.md``)."""
+"""Reads the settings of backups, as flags and ``x-workloadmanager`` have them (``docs/backups.md``)."""
 
 import math
 from dataclasses import dataclass, field, replace

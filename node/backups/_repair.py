@@ -1,4 +1,4 @@
-"""Repairs a repository that has lost or spoiled some of its files (``docs/reference/backups.md``, "Damage").
+"""Repairs a repository that has lost or spoiled some of its files (``docs/backups.md``, "Damage").
 
 restic uploads nothing that its index lists, so each later snapshot would lack the same data. `reindex` takes that off
 the index. The next snapshot reads all files again, which also heals the earlier snapshots that share them. `survey`

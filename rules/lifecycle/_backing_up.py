@@ -1,4 +1,4 @@
-"""Keeps what nodes report of backups, and says when one is overdue (``docs/reference/backups.md``).
+"""Keeps what nodes report of backups, and says when one is overdue (``docs/backups.md``).
 
 The first lines of the docstrings of conditions and effects are printed on the page ``docs/reference/states.md``.
 """

@@ -1,6 +1,6 @@
 """What a node reports of the backups of an app, and what each snapshot says about itself.
 
-See ``docs/reference/backups.md``.
+See ``docs/backups.md``.
 
 An app with backups has one more container, with restic and the option ``backup``. It mounts all volumes of the app.
 """

@@ -1,4 +1,4 @@
-"""The status of the backups of a reservation (``docs/reference/backups.md``)."""
+"""The status of the backups of a reservation (``docs/backups.md``)."""
 
 import msgspec
 
