@@ -42,7 +42,7 @@ ReadPage: TypeAlias = Callable[[Mapping[str, Any]], Awaitable[Any]]
 
 
 def command_of(name: str) -> str:
-    """Return the name of a call on the wire (``docs/reference/redis.md``)."""
+    """Return the name of a call on the wire (``docs/http.md``)."""
     if name in CALLS:
         return f"tfgrid.workloads.workload_manager.{name}"
     package = "directory" if name in DIRECTORY_CALLS else "phonebook"

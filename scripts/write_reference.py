@@ -54,7 +54,7 @@ This page is written by `scripts/write_reference.py`.
 FURTHER_HEAD = """## Further calls
 
 Each name leads to its actor, whose docstring has the arguments, the reply and the errors. `help(wm.NAME)` prints the
-same, and a server shows it in the description of its [HTTP API](http-api.md).
+same, and a server shows it in the description of its [HTTP API](../http.md).
 
 | call | what it does |
 |---|---|"""

@@ -1,4 +1,4 @@
-"""The server for the Redis protocol (``docs/reference/redis.md``) and HTTP, and the service that runs it.
+"""The server for the Redis protocol (``docs/http.md``) and HTTP, and the service that runs it.
 
 Serving needs the extra ``server``; its options and its configuration file do not.
 """

@@ -66,7 +66,7 @@ class Route:
 
 
 class Names:
-    """The names of all calls on the wire, in any letter case (``docs/reference/redis.md``, "Names").
+    """The names of all calls on the wire, in any letter case (``docs/http.md``, "Redis names").
 
     Arguments:
         own: the calls of this package that run; a host can have its own directory and phonebook.

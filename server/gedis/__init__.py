@@ -1,4 +1,4 @@
-"""The calls over the Redis protocol. ``docs/reference/redis.md`` describes it for users.
+"""The calls over the Redis protocol. ``docs/http.md`` describes it for users.
 
 Start with `_connection`, which reads commands and answers them in order. `_commands` dispatches them.
 """

@@ -109,7 +109,7 @@ def reply(value: Reply, protocol: int) -> bytes:
 
 
 def error_line(error: WorkloadManagerError, call: str = "", code: str = "ERR") -> bytes:
-    """Return an error: a code and a JSON object, in one line of ASCII (``docs/reference/redis.md``, "Errors").
+    """Return an error: a code and a JSON object, in one line of ASCII (``docs/http.md``, "Redis errors").
 
     ``call`` is for errors that do not name one. Redis libraries recognise some codes.
     """
@@ -133,7 +133,7 @@ _MAX_NUMBER_LENGTH = 19
 
 
 class Format(StrEnum):
-    """A format of payloads and replies (``docs/reference/redis.md``, "Formats")."""
+    """A format of payloads and replies (``docs/http.md``, "Redis formats")."""
 
     auto = "auto"  # detected by the first byte of the payload; the reply has the same format
     json = "json"

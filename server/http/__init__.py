@@ -1,4 +1,4 @@
-"""The HTTP API under ``/api/v2`` (``docs/reference/http-api.md``).
+"""The HTTP API under ``/api/v2`` (``docs/http.md``).
 
 Start with `_table`, which maps routes to calls. `_calls` answers them, and `_web` puts API and dashboard together.
 """

@@ -1,4 +1,4 @@
-"""The manual is held to the server: names, session commands and errors in redis.md, and limits in server.md."""
+"""The manual is held to the server: names, session commands and errors in http.md, and limits in server.md."""
 
 import json
 import re
@@ -13,7 +13,7 @@ from workloadmanager.server.gedis._resp import Format
 
 from .pages import PAGES, REPOSITORY
 
-PAGE = (REPOSITORY / "docs" / "reference" / "redis.md").read_text(encoding="utf-8")
+PAGE = (REPOSITORY / "docs" / "http.md").read_text(encoding="utf-8")
 ROUTES = Names().routes.values()
 PREFIXES = sorted({name.rpartition(".")[0] for route in ROUTES for name in route.names})
 
@@ -27,12 +27,12 @@ def rows(section, page=PAGE):
 
 def test_every_name_command_and_format_is_documented():
     """Names of today and older ones; a Redis command in capitals, a call as it is."""
-    assert [prefix for prefix in PREFIXES if f"`{prefix}.<call>`" not in rows("Names")] == []
+    assert [prefix for prefix in PREFIXES if f"`{prefix}.<call>`" not in rows("Redis names")] == []
     commands = [name.decode() for name in COMMANDS]
     shown = {command: command if "." in command else command.upper() for command in commands}
-    table = rows("Session commands")
+    table = rows("Redis session commands")
     assert [command for command in commands if not re.search(rf"`{re.escape(shown[command])}[ `]", table)] == []
-    assert [form for form in Format if not re.search(rf"`(config_format )?{form}`", rows("Formats"))] == []
+    assert [form for form in Format if not re.search(rf"`(config_format )?{form}`", rows("Redis formats"))] == []
 
 
 def test_every_field_of_an_error_is_documented():
@@ -40,8 +40,9 @@ def test_every_field_of_an_error_is_documented():
     error = InputError.of([Problem("is wrong", path="size"), Problem("is missing", path="node_id")])
     error.path = "size"
     facts = json.loads(error_line(error, "reservation_list").removeprefix(b"-ERR "))
-    assert [name for name in facts if f"`{name}`" not in rows("Errors")] == []
-    assert set(facts) == set(re.findall(r"`(\w+)`", rows("Errors").partition("`errors`")[0])) | {"errors", "level"}
+    assert [name for name in facts if f"`{name}`" not in rows("Redis errors")] == []
+    documented = re.findall(r"`(\w+)`", rows("Redis errors").partition("`errors`")[0])
+    assert set(facts) == {*documented, "errors", "level"}
 
 
 def test_the_table_of_limits_is_that_of_the_server():
