@@ -17,6 +17,7 @@ from support.steps.commands import VERBS
 
 from workloadmanager import errors, start
 from workloadmanager.actors import CALLS
+from workloadmanager.drafts.compose._keys import SERVICE
 from workloadmanager.rules import Settings
 
 from .pages import PAGES, REPOSITORY, blocks, find_preparations, names, to_anchor
@@ -219,6 +220,13 @@ def test_the_options_are_documented():
     text = (REPOSITORY / "docs" / "reference" / "server.md").read_text(encoding="utf-8")
     rows = [line.split("|")[1] for line in text.splitlines() if line.startswith("|")]
     assert [option for option in OPTIONS if not any(f"`{option}`" in row for row in rows)] == []
+
+
+def test_the_ignored_keys_of_a_service_are_documented():
+    """A reader takes a key that the page lacks for refused. ``platform`` is ignored unless it names another system."""
+    text = (REPOSITORY / "docs" / "reference" / "compose-keys.md").read_text(encoding="utf-8")
+    table = text.partition("| ignored keys |")[2].partition("\n\n")[0]
+    assert set(re.findall(r"`(\w+)`", table)) == {*SERVICE.ignored, "platform"}
 
 
 def test_the_errors_are_documented_with_their_kinds():

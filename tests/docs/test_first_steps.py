@@ -91,6 +91,8 @@ def test_each_command_prints_what_the_manual_shows_until_the_page_answers(grid, 
         connect, address = (line.removesuffix(" (web)").rpartition(" ")[2] for line in printed.splitlines()[-2:])
         terminal.type(f"wg-quick up {connect}")
         assert "Welcome to nginx!" in here.laptop.fetch(address)
+        terminal.type("workloadmanager logs")
+        assert terminal.type("workloadmanager exec web echo inside") == "inside\n"
         terminal.type(f"wg-quick down {connect}")
         terminal.type("workloadmanager down --yes")
         terminal.type("workloadmanager reservation watch 1 --until deleted --timeout 60")
