@@ -1,7 +1,8 @@
 """Gives a writable folder or database file of the project a volume, into which its node writes her files.
 
 Whether a volume gets her files is decided when it is made. One that has begun without them never does: what appears in
-its folder later is the data of a run on this computer, and must not replace that of the app.
+its folder later is the data of a run on this computer, and must not replace that of the app. Nor does the
+volume of a folder inside it, as that takes its part of the app's data along.
 """
 
 from collections.abc import Sequence
@@ -38,21 +39,40 @@ class FilledVolumes:
         self._volumes = volumes
         self._copies = copies
         self._sources: set[str] = set()  # as they are written
+        self._present: dict[str, bool] = {}  # whether the volume that the app has for a source gets files
+        self._copied: set[str] = set()  # the writable sources without one that have brought files as copies
 
     def look_at(self, bind: Bind, *, is_read_only: bool) -> None:
         """Record whether a mount gives its source such a volume. All other mounts of that source then get it, too."""
         if present := self._volumes.find_present(bind.service, bind.target, bind.written):
-            if present in self._reader.deployed.filled_volumes:
+            self._present[bind.written] = present in self._reader.deployed.filled_volumes
+            if self._present[bind.written]:
                 self._sources.add(bind.written)
         elif not (is_read_only or self._reader.project.from_docker) and self._brings_files(bind):
             self._sources.add(bind.written)
+            if bind.sent:
+                self._copied.add(bind.written)
 
     def has(self, bind: Bind) -> bool:
         """Return whether a mount gets such a volume. A copy of a folder inside one would miss what is written there."""
         if present := self._volumes.find_present(bind.service, bind.target, bind.written):
             return present in self._reader.deployed.filled_volumes
+        if self._lies_in_data(bind):
+            return False
         is_inside = any(bind.written.startswith(f"{folder}/") for folder in self._sources - {"."})
         return bind.written in self._sources or (is_inside and self._brings_files(bind))
+
+    def is_withheld(self, bind: Bind) -> bool:
+        """Return whether a writable folder with files gets a volume without them, as the one around it gets none."""
+        is_new = not self._volumes.find_present(bind.service, bind.target, bind.written)
+        return is_new and bind.written in self._sources and self._lies_in_data(bind)
+
+    def _lies_in_data(self, bind: Bind) -> bool:
+        """Return whether a folder that has brought no files so far lies in one whose volume gets none."""
+        around = [folder for folder in self._present if bind.written.startswith(f"{folder}/")]
+        if not around or self._present[max(around, key=len)]:
+            return False
+        return bind.written not in self._copied and self._find_kind(bind) == "folder"
 
     def add(self, bind: Bind, part: Part, *, is_file: bool) -> None:
         """Mount the volume, and add her files for it."""

@@ -329,7 +329,7 @@ class Mounts:
             raise part.error(f"{brief(written)}: {keys.SHARED}")
         elif self._filled.has(bind := self._describe_bind(service, target, source)):
             self._filled.add(bind, part, is_file=self._is_file(source, target))
-        elif self._is_volume_already(service, written, target):
+        elif self._filled.is_withheld(bind) or self._is_volume_already(service, written, target):
             self._volumes.add_folder(service, part, written, target, is_file=self._is_file(source, target))
             self._note_empty(part, self._describe_volume(service, written, target))
         elif self._is_copy_already(service, target) and (not name or self._reader.folder.kind(name) == "missing"):
@@ -369,6 +369,8 @@ class Mounts:
         name = service.volumes[target]
         if name not in self._reader.deployed.volumes and written in self._data_files:
             return f"{brief(written)} becomes the volume {name}, with an empty file"
+        if self._filled.is_withheld(self._describe_bind(service, target, written)):
+            return f"{brief(written)} becomes the volume {name}; like the folder around it, it gets none of your files"
         if name == self._volumes.name_after(written):
             return f"{brief(written)} stays the volume {name}; nothing is copied"
         return f"{brief(target)} keeps its volume {name}; for an empty one, mount a named volume there"

@@ -93,6 +93,29 @@ def test_a_folder_that_began_empty_gets_no_files_later(shop):
     assert shop.options("web").files == {}
 
 
+@pytest.mark.parametrize(
+    "change",
+    [
+        service_with("volumes: ['./data/conf:/data/conf', './data:/data']"),
+        service_with("volumes: ['./data:/data']") + "  other: {image: nginx, volumes: ['./data/conf:/conf']}\n",
+    ],
+    ids=["in the same service", "in another service"],
+)
+def test_a_folder_that_began_empty_gets_no_files_through_a_new_mount_of_one_inside_it(shop, change):
+    (shop.folder / "data/settings.js").unlink()
+    shop.up()
+    (shop.folder / "data/conf").mkdir()
+    shop.write("for tests", "data/conf/app.ini")
+    shop.write(change)
+    printed = " ".join(shop.up().out.split())
+    assert shop.options("web").files == {}
+    assert name_volumes(shop) == {"/data": "data.folder", "/data/conf": "data.conf.folder"}
+    assert "The data of web in /data/conf is copied from the volume data.folder" in printed
+    assert "like the folder around it, it gets none of your files" in printed
+    assert "workloadmanager cp ./data/conf/app.ini" in printed
+    assert "Nothing differs" in shop.up().out
+
+
 def test_a_computer_that_lacks_the_folder_leaves_its_files(shop):
     shop.up()
     shutil.rmtree(shop.folder / "data")

@@ -6,9 +6,11 @@ import sqlite3
 from contextlib import closing, suppress
 
 import pytest
+import yaml
 from support.machines.forks import COMMAND
 from support.machines.images import USERS, busybox
-from support.machines.real_node import pool_of
+from support.machines.old_host import OldHost
+from support.machines.real_node import Revisions, pool_of
 from support.machines.releases import command_of_release
 from support.waiting import until
 
@@ -218,6 +220,37 @@ def test_links_in_the_place_of_her_folders_lead_to_nothing_of_the_node(grid):
     app.up()
     assert (outside / "settings").stat() == before
     assert app.read() == {"plain": "2", f"{outside}/settings".lstrip("/"): "2"}
+
+
+@pytest.mark.long
+def test_a_folder_that_has_moved_in_from_docker_never_gets_the_files_that_stayed_on_her_computer(grid):
+    app = App(grid(0))
+    app.put(settings=1, state=1, conf__site=1)
+    app.write(web={}, reader={"volumes": ["./data:/data:ro"]})
+    old = OldHost(app.grid, "docker", project="shop")
+    old.start("web", "example/sample:1", f"-v{old.home}/data:/data", command=("sleep", "9999"))
+    old.start("reader", "example/sample:1", f"-v{old.home}/data:/data:ro", command=("sleep", "9999"))
+    old.inside("web", "cd /data; echo docker >> state; echo docker > made; echo docker > deleted")
+    old.kill()
+    app.type("up --from-docker --yes")
+    moved = {"settings": "1", "conf/site": "1", "state": "1 docker", "made": "docker", "deleted": "docker"}
+    assert app.read() == app.read("reader") == moved
+
+    app.inside("cd /data; for file in settings state conf/site; do echo live >> $file; done; rm deleted")
+    live = app.read()
+    app.put(settings=2, made=None, added=2)
+    assert "workloadmanager cp" in app.up(web={"environment": {"TZ": "UTC"}}, worker={})
+    assert app.read() == app.read("reader") == app.read("worker") == live
+    app.type("rollback --yes")
+    assert app.read() == live
+
+    app.services.clear()
+    app.up(store={"volumes": ["./data:/data", "./data:/second"]})
+    assert app.read("store") == live
+
+    app.inside("echo later >> /data/conf/site", "store")
+    app.up(store={"volumes": ["./data:/data", "./data/conf:/data/conf"]})
+    assert app.read("store") == live | {"conf/site": "1 live later"}
 
 
 def run_with_release(grid, folder, image, **more):
