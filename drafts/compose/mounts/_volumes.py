@@ -134,20 +134,38 @@ class Volumes:
     def _mount_inside(self, service: Service, target: str, volumes: dict[str, str]) -> None:
         """Add some volumes below a mount point, unless the service has something else there.
 
-        Two volumes that already run side by side stay so, as each may have data of its own.
+        Two volumes that already run side by side stay so, as each may have data of its own. Nor does a file cover
+        the one in a volume that runs, as the data of a file never moves.
         """
         present = self._reader.deployed.mounts.get(service.name, {})
         others = [*service.copies, *service.folders, *service.left_out, *service.tmpfs]
         own = [path for path in service.volumes if path not in service.inner_volumes]
         for path, name in sorted(volumes.items()):
             runs_apart = present.get(target) == service.volumes[target] and name in self._in_use and path not in present
-            if find_mountpoint([*own, *others], path) != target or runs_apart:
+            if find_mountpoint([*own, *others], path) != target:
+                continue
+            if self._is_file.get(name) and (runs_apart or self._runs_without(service.volumes[target], name)):
+                self._note_own_file(service, target, name)
+                continue
+            if runs_apart:
                 continue
             self._reader.spend(service.part, 256)
             service.volumes[path] = name
             service.inner_volumes.add(path)
             if target in service.settings.get("read_only", ()):
                 service.settings["read_only"].append(path)
+
+    def _runs_without(self, outer: str, inner: str) -> bool:
+        """Return whether a volume is in use, and no running service has another one beside it."""
+        mounted = [set(mounts.values()) for mounts in self._reader.deployed.mounts.values()]
+        return outer in self._in_use and not any({outer, inner} <= names for names in mounted)
+
+    def _note_own_file(self, service: Service, target: str, name: str) -> None:
+        volumes = self._reader.project.volumes
+        file = volumes[name]
+        folder = volumes[service.volumes[target]]
+        difference = f"{brief(file.written)} is not the file that {service.name} has in {brief(target)}"
+        self._reader.note(file.part, f"{difference}; to share that, mount {brief(folder.written)} in its place")
 
 
 def _lies_in(path: str, folder: str) -> bool:

@@ -170,6 +170,22 @@ def test_a_database_file_fills_a_new_volume_and_may_then_grow_on_her_computer(sh
     assert (name_volumes(shop), shop.options("web").single_files) == ({"/app.db": "app.db.folder"}, ("/app.db",))
 
 
+@pytest.mark.parametrize(("content", "mode"), [(DATABASE, "ro"), (DATABASE, "rw"), (b"", "rw")], ids=range(3))
+def test_a_new_service_that_mounts_one_database_of_a_folder_does_not_hide_the_live_one(shop, content, mode):
+    shop.up()
+    (shop.folder / "data/app.db").write_bytes(content)
+    viewer = f"  viewer: {{image: nginx, volumes: ['./data/app.db:/app.db:{mode}']}}\n"
+    shop.write(service_with("volumes: ['./data:/data']") + viewer)
+    printed = " ".join(shop.up().out.split())
+    assert name_volumes(shop) == {"/data": "data.folder"}
+    assert "./data/app.db is not the file that web has in /data; to share that, mount ./data in its place" in printed
+    assert "Nothing differs" in shop.up().out
+
+    shop.edit("web:", "site:")
+    shop.up("--name shop")
+    assert name_volumes(shop, "site") == {"/data": "data.folder"}
+
+
 def test_a_folder_that_has_grown_too_large_is_not_advised_to_get_another_volume(shop):
     shop.up()
     (shop.folder / "data/dump").write_bytes(bytes(500_000))

@@ -128,8 +128,8 @@ def test_her_edits_come_with_a_new_name_of_the_service_and_go_with_its_rollback(
     assert app.read() == before
 
 
-def read_rows(app):
-    app.type("cp shop/web:/data/app.db rows.db")
+def read_rows(app, service="web"):
+    app.type(f"cp shop/{service}:/data/app.db rows.db")
     with closing(sqlite3.connect(app.grid.laptop.home / "rows.db")) as database:
         return [row for (row,) in database.execute("select * from rows")]
 
@@ -155,6 +155,22 @@ def test_her_database_never_replaces_one_that_the_app_has_written_to(grid, mount
     add_row(home / "data/app.db", "test")
     assert "database" in app.up()
     assert read_rows(app) == ["seed", "live"]
+
+
+@pytest.mark.long
+def test_a_new_viewer_of_one_database_leaves_the_live_one_in_its_folder_and_sees_it_in_the_advised_way(grid):
+    app = App(grid(0))
+    home = app.grid.laptop.home
+    add_row(home / "data/app.db", "seed")
+    app.up(web={})
+    assert read_rows(app) == ["seed"]
+    add_row(home / "rows.db", "live")
+    app.type("cp rows.db shop/web:/data/app.db")
+
+    assert "mount ./data in its place" in app.up(viewer={"volumes": ["./data/app.db:/data/app.db:ro"]})
+    assert read_rows(app) == ["seed", "live"]
+    app.up(viewer={"volumes": ["./data:/data:ro"]})
+    assert read_rows(app, "viewer") == ["seed", "live"]
 
 
 @pytest.mark.long
