@@ -1,6 +1,7 @@
 """Her files and a program's meet in the volume of a mounted folder: on a real node, and after one of 0.21.0."""
 
 import json
+import re
 import shlex
 import sqlite3
 from contextlib import closing, suppress
@@ -23,6 +24,8 @@ RECORD = ".workloadmanager-files"
 SLEEP = {"command": "sleep 9999", "init": True}
 FAILS = {"command": ["sh", "-c", "echo trial >> /data/made; exit 1"]}
 POOL = pool_of("1GiB")
+AWAITS_OTHERS = 3  # the exit status
+DISKS = ("--root-size", "1GiB", "--image-space", "1GiB")
 
 
 class App:
@@ -42,6 +45,7 @@ class App:
         grid.wait_for_offers()
         grid.give_laptop_to_alice()
         self.services = {}
+        self.extension = {}  # the key ``x-workloadmanager`` of her file
 
     def put(self, **texts):
         """Write her files. Two underscores in a name are a slash, and None removes a file."""
@@ -57,7 +61,8 @@ class App:
         for name, fields in services.items():
             usual = {"image": "example/sample:1", "volumes": ["./data:/data"], **SLEEP}
             self.services[name] = self.services.get(name, usual) | fields
-        (self.grid.laptop.home / "compose.yaml").write_text(json.dumps({"name": "shop", "services": self.services}))
+        project = {"name": "shop", "services": self.services, "x-workloadmanager": self.extension}
+        (self.grid.laptop.home / "compose.yaml").write_text(json.dumps(project))
 
     def up(self, status=0, **services):
         self.write(**services)
@@ -210,7 +215,7 @@ def test_an_import_that_replaces_the_folder_counts_as_a_change_of_the_program(gr
 
 @pytest.mark.long
 def test_a_full_volume_fails_her_edit_and_keeps_the_app_running(grid):
-    app = App(grid(0), sizes=("--root-size", "1GiB", "--image-space", "1GiB"))
+    app = App(grid(0), sizes=DISKS)
     app.put(settings=1)
     app.up(web={})
     app.inside("mkdir /data/many; cd /data/many; fallocate -l 800M a; cat /dev/zero > b; sync; cat /dev/zero > c; true")
@@ -357,3 +362,41 @@ def test_a_folder_of_0_21_that_was_copied_into_a_volume_gets_one_of_its_own(grid
     app.put(settings=2)
     app.up(web=SLEEP)
     assert app.read() == before | {"conf/settings": "2", "conf/state": "1 web later"}
+
+
+@pytest.mark.long
+def test_a_rented_app_of_0_21_pays_for_a_volume_only_when_she_asks_and_then_keeps_its_data(grid, tmp_path):
+    app = App(grid(0), tmp_path, sizes=DISKS)
+    world = app.grid.world
+    farm_id = world.manager.directory.find_farm(app.grid.farm).id
+    prices = [{"currency": "EUR", "cru": 1, "mru": 1, "sru": 1, "hru": 1}]
+    world.manager.farms_edit(
+        farm_id=farm_id, farmer_tid=world.frank.tid, resource_prices=prices, wallet_addresses=["BE68"]
+    )
+    app.put(settings=1, state=1)
+    app.up(AWAITS_OTHERS, web={})
+    reservation = world.manager.reservation_get(reservation_id=1)
+    world.sign(reservation, "farmer", world.frank)
+    app.up()
+    app.inside("cd /data; echo web >> state; echo web > made")
+    before = app.read()
+    revisions = Revisions(app.grid, reservation)
+    app.upgrade()
+
+    unchanged = app.up()
+    assert "Nothing differs" in unchanged
+    assert [revision.number for revision in revisions.history().revisions] == [1]
+
+    app.write(web={"environment": {"TZ": "UTC"}})
+    plan = app.type("up --dry-run")
+    assert "The data of web in /data is lost" in plan
+    app.extension = yaml.safe_load(re.search(r"add x-workloadmanager: (\{.*?\}\})", plan)[1])
+    app.put(settings=2)
+    assert "EUR" in app.up(AWAITS_OTHERS)
+    app.inside("echo meanwhile >> /data/made")
+    revisions.answer("change-paid", world.frank)
+    app.up()
+    kept = before | {"settings": "2", "made": "web meanwhile"}
+    assert app.read() == kept
+    app.up(web={"environment": {"TZ": "CET"}})
+    assert app.read() == kept
