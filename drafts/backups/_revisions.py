@@ -1,6 +1,6 @@
 """The revisions that turn backups on or off, that restore a snapshot, and that follow a change of key."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from copy import deepcopy
 from dataclasses import replace
@@ -11,7 +11,7 @@ from ...errors import Conflict, InputError, NotFound
 from ...models.fields import MountFields
 from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
-from ...rules import SOURCE_PREFIX, Restore, with_fields
+from ...rules import SOURCE_PREFIX, Restore, parse_gwid, with_fields
 from ...signing import Key
 from ..finishing._kept import iter_boxes, make_copies, open_copy
 from ..inputs._types import RevisionFields
@@ -112,9 +112,19 @@ def write_restore(
 
 def retry_services(present: RevisionBase, data: RevisionFields) -> None:
     """Give failed and reverted services a new version in the data of a revision. A node tries each version once."""
-    failed = present.unsuccessful() & present.current.services.keys()
+    _add_attempts(data, present.unsuccessful() & present.current.services.keys())
+
+
+def _retry_crashed_services(present: RevisionBase, data: RevisionFields) -> None:
+    """Let failed services start on restored data at once, and not after their backoff. No failed update runs again."""
+    workloads = present.reply.status.workloads
+    reverted = {parse_gwid(workload.workload_id).workload_id for workload in workloads if workload.reverted}
+    _add_attempts(data, (present.list_retried() - reverted) & present.current.services.keys())
+
+
+def _add_attempts(data: RevisionFields, workload_ids: Collection[int]) -> None:
     for options in data["options"]:
-        if options["workload_id"] in failed:
+        if options["workload_id"] in workload_ids:
             options["attempt"] = options.get("attempt", 0) + 1
 
 
@@ -172,6 +182,8 @@ def restore_in_place(
         with suppress(NotFound):  # the server does not keep all revisions
             (saved,) = manager.reservation_revisions(reservation_id=present.id, number=snapshot.revision).revisions
             remarks = compare_folders(present.current, Version.read(manager, saved.json))
+    if not rolls_back:
+        _retry_crashed_services(present, data)
     grow_volumes(data, present.current, snapshot.sizes)
     with _advising_data_only(present, snapshot):
         change = propose(manager, present, write_restore(manager, present, customer, data, restore, source), (), now)

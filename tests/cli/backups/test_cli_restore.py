@@ -47,6 +47,22 @@ def test_a_restore_in_place_does_not_bring_a_failed_update_back(choir, monkeypat
     assert choir.north.variables(2, "db") == {"PASSWORD": "changed"}
 
 
+@pytest.mark.parametrize("flag", ["", "--data-only"])
+def test_a_restore_starts_a_crashing_service_anew_and_does_not_wait_for_its_next_restart(choir, flag):
+    snapshot = choir.await_snapshot(2)
+    choir.north.ended.add("db")
+    until(lambda: any(workload.status == "error" for workload in choir.status(2).workloads), "the crash")
+    printed = choir.sign(f"restore --at {snapshot.snapshot_id[:8]} {flag} --dry-run")
+    assert "change container db: a new attempt" in printed
+    assert "change container web" not in printed
+
+
+def test_a_restore_of_only_the_data_does_not_try_a_failed_update_again(choir):
+    snapshot = choir.await_snapshot(2)
+    choir.sign("up --image web=broken:2", status=1)
+    assert "a new attempt" not in choir.sign(f"restore --at {snapshot.snapshot_id[:8]} --data-only --dry-run")
+
+
 def test_an_app_that_is_deleted_comes_back_on_its_own_node_if_no_other_can_take_it(choir):
     choir.south.offer([])
     choir.sign("down")
