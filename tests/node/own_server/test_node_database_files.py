@@ -21,6 +21,17 @@ pytestmark = pytest.mark.node
 DISKS = ("--root-size", "1GiB", "--image-space", "1GiB", "--cpu", "4", "--memory", "16GiB", "--ssd", "40GiB")
 POOL = pool_of("1GiB")
 SERVICE = "  {name}: {{image: example/{image}, command: {command}, user: '1000', volumes: {mounts}{more}}}\n"
+DUCKDB_WRITER = """\
+import duckdb, os, signal, uuid
+signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+database = duckdb.connect("/app/app.db")
+database.execute("create table if not exists rows (life text)")
+database.execute("insert into rows values (?)", [uuid.uuid4().hex])
+with open("/dev/shm/next", "w") as file:
+    print(*(life for (life,) in database.execute("select * from rows").fetchall()), file=file)
+os.rename("/dev/shm/next", "/dev/shm/rows")
+signal.pause()
+"""
 AWAITS_JOB = ", depends_on: {migrate: {condition: service_completed_successfully}}"
 
 
@@ -570,3 +581,46 @@ def test_two_services_on_one_file_see_each_others_rows_in_the_advised_way_and_a_
     notes.inside("worker", "sh", "-c", "echo rows > /app/app.db-wal")
     notes.type(f"{up} --force-recreate")
     assert "/app/app.db of container worker may lack rows" in notes.type("ps").replace("service", "container")
+
+
+@pytest.mark.long
+def test_the_rows_in_the_log_of_a_real_duckdb_survive_an_update_a_rollback_a_kill_and_a_restore(grid):
+    notes = Notes(grid(0))
+    image = application("duckdb").but({"/writer.py": DUCKDB_WRITER})
+    for tag in ("1", "2"):
+        notes.grid.registry.push(f"example/duck:{tag}", image.but({"/version": tag}))
+    on_laptop = ("podman", "run", "--rm", "--network=none", f"--volume={notes.home}:/app", "docker.io/example/duck:1")
+    notes.grid.laptop.run(*on_laptop, "python3", "-c", "import duckdb; duckdb.connect('app.db').close()", timeout=600)
+    mounts = ["./app.db:/app/app.db"]
+    notes.describe_other("web", "python3 /writer.py", mounts, "duck:1")
+    notes.type(f"up --yes {notes.backup}")
+    first = await_duckdb_rows(notes, [])
+
+    notes.describe_other("web", "python3 /writer.py", mounts, "duck:2")
+    notes.type("up --yes")
+    updated = await_duckdb_rows(notes, first)
+    assert updated[:-1] == first
+    notes.type("rollback --yes")
+    saved = await_duckdb_rows(notes, updated)
+    assert saved[:-1] == updated
+
+    snapshot = re.search("Snapshot ([0-9a-f]+)", notes.type("backup now choir"))[1]
+    for pid in notes.node.podman("ps", "--format", "{{.Pid}}").split():
+        if "writer.py" in notes.node.run("cat", f"/proc/{pid}/cmdline"):
+            notes.node.run("kill", "-KILL", pid)
+    killed = await_duckdb_rows(notes, saved)
+    assert killed[:-1] == saved
+    notes.type(f"restore choir --yes --at {snapshot}")
+    assert await_duckdb_rows(notes, killed)[:-1] == saved
+
+
+def await_duckdb_rows(notes, earlier):
+    """Return the rows that `DUCKDB_WRITER` sees at its next start. The last one is new, and only in its log."""
+
+    def ask():
+        status, printed = notes.grid.try_as_alice("exec choir/web -- cat /dev/shm/rows")
+        return status == 0 and printed.split() != earlier and printed.split()
+
+    rows = until(ask, "a new row")
+    notes.inside("web", "grep", "-q", rows[-1], "/app/app.db.wal")
+    return rows

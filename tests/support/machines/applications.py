@@ -72,7 +72,7 @@ site=layer/usr/local/lib/python3.11/dist-packages
 "$TESTS_PYTHON" -m pip install --quiet --only-binary :all: --python-version 3.11 --target $site \
     $(for minor in $(seq 17 36); do echo --platform manylinux_2_${minor}_$(uname -m); done) \
     --platform manylinux2014_$(uname -m) "$@"
-rm -r $site/bin
+rm -rf $site/bin
 """
 _NPM = """
 npm install --silent --no-audit --omit=dev --ignore-scripts --prefix layer/usr/src/node-red "$1"
@@ -200,6 +200,12 @@ def sqlite():
     small = busybox({"/bin/rows": (FILES / "rows").read_text(), "/app": folder(mode=0o777)})
     image = Image((*small.layers, _read(_built(_SQLITE))), {"Env": [PATH], "WorkingDir": "/app"})
     return image.but(Cmd=["rows", "write", "/app/app.db"])
+
+
+def duckdb():
+    """Python with DuckDB, and a folder ``/app`` in which every user can write."""
+    layers = (_base(), _python(), _read(_built(_PIP, "duckdb==2.0.1")))
+    return Image(layers, {"Env": [PATH], "WorkingDir": "/app"}).but({"/app": folder(mode=0o777)})
 
 
 def radicale():
