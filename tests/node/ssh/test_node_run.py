@@ -12,6 +12,7 @@ from support.waiting import TIMEOUT, until
 pytestmark = pytest.mark.node
 
 SERVER = "test -e /data/key && test -e /files/settings && test -e /seed/name && exec httpd -f"
+PODMAN_TIMEOUT = 20  # seconds for which podman 4.3 waits for the cleanup of a container
 
 
 class Customer:
@@ -73,6 +74,13 @@ def test_a_command_in_a_stopped_service_is_process_1_with_its_own_streams_and_se
 def test_a_missing_program_has_the_exit_status_of_a_shell_and_fails_no_service(alice):
     assert "nothing" in alice.type("run --entrypoint nothing server", 127)
     until(lambda: json.loads(alice.type("ps --json"))["services"][0]["state"] == "stopped", "the end of the hold")
+
+
+@pytest.mark.long
+def test_such_a_command_does_not_wait_for_a_timeout_of_podman_after_its_end(alice):
+    with alice.start("server", "echo done") as process:
+        assert process.stdout.readline() == b"done\n"
+        assert process.wait(PODMAN_TIMEOUT - 1) == 0
 
 
 @pytest.mark.long
