@@ -79,12 +79,19 @@ class Work:
 
     def write(self, data: bytes) -> None:
         """Write to its stdout."""
-        stdout = self._streams[1]
+        self._write(self._streams[1], data)
+
+    def remark(self, sentence: str) -> None:
+        """Write a line to its stderr, or to its terminal."""
+        end = "\r\n" if self.terminal else "\n"
+        self._write(self._streams[-1], f"workloadmanager: {sentence}{end}".encode())
+
+    def _write(self, stream: int, data: bytes) -> None:
         rest = memoryview(data)
-        os.set_blocking(stdout, False)
+        os.set_blocking(stream, False)
         while rest:
-            self.wait(None, stdout, select.POLLOUT)
-            rest = rest[os.write(stdout, rest) :]
+            self.wait(None, stream, select.POLLOUT)
+            rest = rest[os.write(stream, rest) :]
 
     def run(
         self, job: _keeper.Job, env: Mapping[str, str] | None, watch: Callable[[], None] | None = None, *, reads: bool

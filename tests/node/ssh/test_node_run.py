@@ -7,12 +7,17 @@ import subprocess
 
 import pytest
 from support.machines.forks import COMMAND, type_command
+from support.machines.images import busybox
 from support.waiting import TIMEOUT, until
 
 pytestmark = pytest.mark.node
 
 SERVER = "test -e /data/key && test -e /files/settings && test -e /seed/name && exec httpd -f"
 PODMAN_TIMEOUT = 20  # seconds for which podman 4.3 waits for the cleanup of a container
+INIT = """#!/bin/sh
+test $$ = 1 || { echo "can only run as pid 1" >&2; exit 100; }
+exec "$@"
+"""
 
 
 class Customer:
@@ -99,3 +104,15 @@ def test_such_a_command_is_told_when_its_customer_leaves(alice):
         process.kill()
     look = ["run", "--key", "./alice.seed", "server", "cat /data/end"]
     until(lambda: type_command(alice.here.laptop, look, TIMEOUT) == (0, "hung up\n"), "the end of the command")
+
+
+@pytest.mark.long
+def test_she_hears_of_two_ways_that_work_if_an_init_refuses_her_command_beside_its_program(alice):
+    alice.here.registry.push("example/init:1", busybox({"/init": INIT}, Entrypoint=["/init"]))
+    web = {"image": "example/init:1", "mem_limit": "64m", "cpus": 0.1}
+    (alice.here.laptop.home / "init.yaml").write_text(json.dumps({"name": "films", "services": {"web": web}}))
+    alice.type(f"up init.yaml --yes --no-access --timeout {2 * TIMEOUT}")
+    assert "Stop the service first, or go past /init with --entrypoint" in alice.type("run films/web true", 100)
+    assert alice.type("run --entrypoint sh films/web -- -c 'exit 100'", 100) == ""
+    alice.type(f"stop films --yes --timeout {TIMEOUT}")
+    assert alice.type("run films/web -- sh -c 'echo $$; exit 100'", 100) == "1\n"
