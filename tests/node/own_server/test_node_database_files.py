@@ -624,3 +624,17 @@ def await_duckdb_rows(notes, earlier):
     rows = until(ask, "a new row")
     notes.inside("web", "grep", "-q", rows[-1], "/app/app.db.wal")
     return rows
+
+
+@pytest.mark.long
+def test_a_service_that_crashes_on_its_damaged_file_runs_again_when_the_restore_ends(grid):
+    notes = Notes(grid(0))
+    program = "sh -c 'while ! grep -q damaged app.db; do sleep 0.1; done; exit 1'"
+    notes.describe("web", command=program, more=", init: true")
+    notes.type(f"up --yes {notes.backup}")
+    notes.inside("web", "sh", "-c", "echo whole > app.db")
+    snapshot = re.search("Snapshot ([0-9a-f]+)", notes.type("backup now choir"))[1]
+    notes.grid.try_as_alice("exec choir/web -- sh -c 'echo damaged > app.db'")
+    until(lambda: "ended with code 1" in notes.grid.try_as_alice("ps choir")[1], "the crash")
+    notes.type(f"restore choir --yes --at {snapshot}")
+    assert notes.inside("web", "cat", "app.db").split() == ["whole"]
