@@ -93,6 +93,29 @@ def test_a_folder_that_began_empty_gets_no_files_later(shop):
     assert shop.options("web").files == {}
 
 
+@pytest.mark.parametrize(
+    "change",
+    [
+        service_with("volumes: ['./data/conf:/data/conf', './data:/data']"),
+        service_with("volumes: ['./data:/data']") + "  other: {image: nginx, volumes: ['./data/conf:/conf']}\n",
+    ],
+    ids=["in the same service", "in another service"],
+)
+def test_a_folder_that_began_empty_gets_no_files_through_a_new_mount_of_one_inside_it(shop, change):
+    (shop.folder / "data/settings.js").unlink()
+    shop.up()
+    (shop.folder / "data/conf").mkdir()
+    shop.write("for tests", "data/conf/app.ini")
+    shop.write(change)
+    printed = " ".join(shop.up().out.split())
+    assert shop.options("web").files == {}
+    assert name_volumes(shop) == {"/data": "data.folder", "/data/conf": "data.conf.folder"}
+    assert "The data of web in /data/conf is copied from the volume data.folder" in printed
+    assert "like the folder around it, it gets none of your files" in printed
+    assert "workloadmanager cp ./data/conf/app.ini" in printed
+    assert "Nothing differs" in shop.up().out
+
+
 def test_a_computer_that_lacks_the_folder_leaves_its_files(shop):
     shop.up()
     shutil.rmtree(shop.folder / "data")
@@ -145,6 +168,22 @@ def test_a_database_file_fills_a_new_volume_and_may_then_grow_on_her_computer(sh
     (shop.folder / "app.db").write_bytes(DATABASE + bytes(500_000))
     assert "only cp replaces its database" in shop.up().out
     assert (name_volumes(shop), shop.options("web").single_files) == ({"/app.db": "app.db.folder"}, ("/app.db",))
+
+
+@pytest.mark.parametrize(("content", "mode"), [(DATABASE, "ro"), (DATABASE, "rw"), (b"", "rw")], ids=range(3))
+def test_a_new_service_that_mounts_one_database_of_a_folder_does_not_hide_the_live_one(shop, content, mode):
+    shop.up()
+    (shop.folder / "data/app.db").write_bytes(content)
+    viewer = f"  viewer: {{image: nginx, volumes: ['./data/app.db:/app.db:{mode}']}}\n"
+    shop.write(service_with("volumes: ['./data:/data']") + viewer)
+    printed = " ".join(shop.up().out.split())
+    assert name_volumes(shop) == {"/data": "data.folder"}
+    assert "./data/app.db is not the file that web has in /data; to share that, mount ./data in its place" in printed
+    assert "Nothing differs" in shop.up().out
+
+    shop.edit("web:", "site:")
+    shop.up("--name shop")
+    assert name_volumes(shop, "site") == {"/data": "data.folder"}
 
 
 def test_a_folder_that_has_grown_too_large_is_not_advised_to_get_another_volume(shop):

@@ -1,14 +1,17 @@
 """Her files and a program's meet in the volume of a mounted folder: on a real node, and after one of 0.21.0."""
 
 import json
+import re
 import shlex
 import sqlite3
 from contextlib import closing, suppress
 
 import pytest
+import yaml
 from support.machines.forks import COMMAND
 from support.machines.images import USERS, busybox
-from support.machines.real_node import pool_of
+from support.machines.old_host import OldHost
+from support.machines.real_node import Revisions, pool_of
 from support.machines.releases import command_of_release
 from support.waiting import until
 
@@ -21,6 +24,8 @@ RECORD = ".workloadmanager-files"
 SLEEP = {"command": "sleep 9999", "init": True}
 FAILS = {"command": ["sh", "-c", "echo trial >> /data/made; exit 1"]}
 POOL = pool_of("1GiB")
+AWAITS_OTHERS = 3  # the exit status
+DISKS = ("--root-size", "1GiB", "--image-space", "1GiB")
 
 
 class App:
@@ -40,6 +45,7 @@ class App:
         grid.wait_for_offers()
         grid.give_laptop_to_alice()
         self.services = {}
+        self.extension = {}  # the key ``x-workloadmanager`` of her file
 
     def put(self, **texts):
         """Write her files. Two underscores in a name are a slash, and None removes a file."""
@@ -55,7 +61,8 @@ class App:
         for name, fields in services.items():
             usual = {"image": "example/sample:1", "volumes": ["./data:/data"], **SLEEP}
             self.services[name] = self.services.get(name, usual) | fields
-        (self.grid.laptop.home / "compose.yaml").write_text(json.dumps({"name": "shop", "services": self.services}))
+        project = {"name": "shop", "services": self.services, "x-workloadmanager": self.extension}
+        (self.grid.laptop.home / "compose.yaml").write_text(json.dumps(project))
 
     def up(self, status=0, **services):
         self.write(**services)
@@ -126,8 +133,8 @@ def test_her_edits_come_with_a_new_name_of_the_service_and_go_with_its_rollback(
     assert app.read() == before
 
 
-def read_rows(app):
-    app.type("cp shop/web:/data/app.db rows.db")
+def read_rows(app, service="web"):
+    app.type(f"cp shop/{service}:/data/app.db rows.db")
     with closing(sqlite3.connect(app.grid.laptop.home / "rows.db")) as database:
         return [row for (row,) in database.execute("select * from rows")]
 
@@ -153,6 +160,22 @@ def test_her_database_never_replaces_one_that_the_app_has_written_to(grid, mount
     add_row(home / "data/app.db", "test")
     assert "database" in app.up()
     assert read_rows(app) == ["seed", "live"]
+
+
+@pytest.mark.long
+def test_a_new_viewer_of_one_database_leaves_the_live_one_in_its_folder_and_sees_it_in_the_advised_way(grid):
+    app = App(grid(0))
+    home = app.grid.laptop.home
+    add_row(home / "data/app.db", "seed")
+    app.up(web={})
+    assert read_rows(app) == ["seed"]
+    add_row(home / "rows.db", "live")
+    app.type("cp rows.db shop/web:/data/app.db")
+
+    assert "mount ./data in its place" in app.up(viewer={"volumes": ["./data/app.db:/data/app.db:ro"]})
+    assert read_rows(app) == ["seed", "live"]
+    app.up(viewer={"volumes": ["./data:/data:ro"]})
+    assert read_rows(app, "viewer") == ["seed", "live"]
 
 
 @pytest.mark.long
@@ -192,7 +215,7 @@ def test_an_import_that_replaces_the_folder_counts_as_a_change_of_the_program(gr
 
 @pytest.mark.long
 def test_a_full_volume_fails_her_edit_and_keeps_the_app_running(grid):
-    app = App(grid(0), sizes=("--root-size", "1GiB", "--image-space", "1GiB"))
+    app = App(grid(0), sizes=DISKS)
     app.put(settings=1)
     app.up(web={})
     app.inside("mkdir /data/many; cd /data/many; fallocate -l 800M a; cat /dev/zero > b; sync; cat /dev/zero > c; true")
@@ -218,6 +241,37 @@ def test_links_in_the_place_of_her_folders_lead_to_nothing_of_the_node(grid):
     app.up()
     assert (outside / "settings").stat() == before
     assert app.read() == {"plain": "2", f"{outside}/settings".lstrip("/"): "2"}
+
+
+@pytest.mark.long
+def test_a_folder_that_has_moved_in_from_docker_never_gets_the_files_that_stayed_on_her_computer(grid):
+    app = App(grid(0))
+    app.put(settings=1, state=1, conf__site=1)
+    app.write(web={}, reader={"volumes": ["./data:/data:ro"]})
+    old = OldHost(app.grid, "docker", project="shop")
+    old.start("web", "example/sample:1", f"-v{old.home}/data:/data", command=("sleep", "9999"))
+    old.start("reader", "example/sample:1", f"-v{old.home}/data:/data:ro", command=("sleep", "9999"))
+    old.inside("web", "cd /data; echo docker >> state; echo docker > made; echo docker > deleted")
+    old.kill()
+    app.type("up --from-docker --yes")
+    moved = {"settings": "1", "conf/site": "1", "state": "1 docker", "made": "docker", "deleted": "docker"}
+    assert app.read() == app.read("reader") == moved
+
+    app.inside("cd /data; for file in settings state conf/site; do echo live >> $file; done; rm deleted")
+    live = app.read()
+    app.put(settings=2, made=None, added=2)
+    assert "workloadmanager cp" in app.up(web={"environment": {"TZ": "UTC"}}, worker={})
+    assert app.read() == app.read("reader") == app.read("worker") == live
+    app.type("rollback --yes")
+    assert app.read() == live
+
+    app.services.clear()
+    app.up(store={"volumes": ["./data:/data", "./data:/second"]})
+    assert app.read("store") == live
+
+    app.inside("echo later >> /data/conf/site", "store")
+    app.up(store={"volumes": ["./data:/data", "./data/conf:/data/conf"]})
+    assert app.read("store") == live | {"conf/site": "1 live later"}
 
 
 def run_with_release(grid, folder, image, **more):
@@ -308,3 +362,41 @@ def test_a_folder_of_0_21_that_was_copied_into_a_volume_gets_one_of_its_own(grid
     app.put(settings=2)
     app.up(web=SLEEP)
     assert app.read() == before | {"conf/settings": "2", "conf/state": "1 web later"}
+
+
+@pytest.mark.long
+def test_a_rented_app_of_0_21_pays_for_a_volume_only_when_she_asks_and_then_keeps_its_data(grid, tmp_path):
+    app = App(grid(0), tmp_path, sizes=DISKS)
+    world = app.grid.world
+    farm_id = world.manager.directory.find_farm(app.grid.farm).id
+    prices = [{"currency": "EUR", "cru": 1, "mru": 1, "sru": 1, "hru": 1}]
+    world.manager.farms_edit(
+        farm_id=farm_id, farmer_tid=world.frank.tid, resource_prices=prices, wallet_addresses=["BE68"]
+    )
+    app.put(settings=1, state=1)
+    app.up(AWAITS_OTHERS, web={})
+    reservation = world.manager.reservation_get(reservation_id=1)
+    world.sign(reservation, "farmer", world.frank)
+    app.up()
+    app.inside("cd /data; echo web >> state; echo web > made")
+    before = app.read()
+    revisions = Revisions(app.grid, reservation)
+    app.upgrade()
+
+    unchanged = app.up()
+    assert "Nothing differs" in unchanged
+    assert [revision.number for revision in revisions.history().revisions] == [1]
+
+    app.write(web={"environment": {"TZ": "UTC"}})
+    plan = app.type("up --dry-run")
+    assert "The data of web in /data is lost" in plan
+    app.extension = yaml.safe_load(re.search(r"add x-workloadmanager: (\{.*?\}\})", plan)[1])
+    app.put(settings=2)
+    assert "EUR" in app.up(AWAITS_OTHERS)
+    app.inside("echo meanwhile >> /data/made")
+    revisions.answer("change-paid", world.frank)
+    app.up()
+    kept = before | {"settings": "2", "made": "web meanwhile"}
+    assert app.read() == kept
+    app.up(web={"environment": {"TZ": "CET"}})
+    assert app.read() == kept
