@@ -12,6 +12,7 @@ from ...models.fields import MountFields
 from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
 from ...rules import SOURCE_PREFIX, Restore, parse_gwid, with_fields
+from ...rules.status._workloads import refine_status
 from ...signing import Key
 from ..finishing._kept import iter_boxes, make_copies, open_copy
 from ..inputs._types import RevisionFields
@@ -116,10 +117,13 @@ def retry_services(present: RevisionBase, data: RevisionFields) -> None:
 
 
 def _retry_crashed_services(present: RevisionBase, data: RevisionFields) -> None:
-    """Let failed services start on restored data at once, and not after their backoff. No failed update runs again."""
-    workloads = present.reply.status.workloads
-    reverted = {parse_gwid(workload.workload_id).workload_id for workload in workloads if workload.reverted}
-    _add_attempts(data, (present.list_retried() - reverted) & present.current.services.keys())
+    """Start crashed services anew, or their errors would stay for their whole backoff. No update is tried again."""
+    crashed = {
+        parse_gwid(workload.workload_id).workload_id
+        for workload in present.reply.status.workloads
+        if workload.status == "error" and not workload.reverted and refine_status(workload) != "late"
+    }
+    _add_attempts(data, crashed & present.current.services.keys())
 
 
 def _add_attempts(data: RevisionFields, workload_ids: Collection[int]) -> None:

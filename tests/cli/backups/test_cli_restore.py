@@ -48,7 +48,7 @@ def test_a_restore_in_place_does_not_bring_a_failed_update_back(choir, monkeypat
 
 
 @pytest.mark.parametrize("flag", ["", "--data-only"])
-def test_a_restore_starts_a_crashing_service_anew_and_does_not_wait_for_its_next_restart(choir, flag):
+def test_a_restore_starts_a_crashed_service_anew_and_leaves_the_others_as_they_are(choir, flag):
     snapshot = choir.await_snapshot(2)
     choir.north.ended.add("db")
     until(lambda: any(workload.status == "error" for workload in choir.status(2).workloads), "the crash")

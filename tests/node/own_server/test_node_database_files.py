@@ -627,14 +627,15 @@ def await_duckdb_rows(notes, earlier):
 
 
 @pytest.mark.long
-def test_a_service_that_crashes_on_its_damaged_file_runs_again_when_the_restore_ends(grid):
+def test_a_restore_of_a_damaged_file_succeeds_while_its_service_still_recovers_from_the_crash(grid):
     notes = Notes(grid(0))
-    program = "sh -c 'while ! grep -q damaged app.db; do sleep 0.1; done; exit 1'"
+    program = "sh -c 'while ! grep -q crash app.db; do sleep 0.1; done; echo damaged > app.db; exit 1'"
     notes.describe("web", command=program, more=", init: true")
     notes.type(f"up --yes {notes.backup}")
     notes.inside("web", "sh", "-c", "echo whole > app.db")
     snapshot = re.search("Snapshot ([0-9a-f]+)", notes.type("backup now choir"))[1]
-    notes.grid.try_as_alice("exec choir/web -- sh -c 'echo damaged > app.db'")
+    notes.grid.try_as_alice("exec choir/web -- sh -c 'echo crash > app.db'")
     until(lambda: "ended with code 1" in notes.grid.try_as_alice("ps choir")[1], "the crash")
+    until(lambda: notes.grid.try_as_alice("exec choir/web -- grep -q damaged app.db")[0] == 0, "the restart")
     notes.type(f"restore choir --yes --at {snapshot}")
     assert notes.inside("web", "cat", "app.db").split() == ["whole"]
