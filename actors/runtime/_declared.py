@@ -1,80 +1,146 @@
-"""Keeps stored fields out of the reply of a package's call, unless its block ``out`` declares them."""
+"""Keeps stored fields out of the reply of a package's call, unless its block ``out`` declares them.
+
+``docs/reference/schema.md`` has the rules, under "Docstring blocks". What the package has computed stays as it is.
+"""
 
 import dataclasses
+import logging
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from msgspec import Struct, structs
 
 from ...errors import InputError
-from ...schema import Registry, Schema
+from ...schema import Registry, Schema, is_secret
+from ._access import OWN_NAMESPACE
 from ._replies import ErrorDetails, Reply
+
+logger = logging.getLogger(__name__)
+
+_LEFT_OUT = (
+    "the reply of %s lacks stored fields that its block 'out' does not declare: %s. Declare what it needs."
+)
 
 
 class ReplyFilter:
-    """Cuts replies down. In plain data, a stored field is a key with the name of a field of the package's models."""
+    """Cuts the replies of one call down, and logs each field the first time that it is left out."""
 
-    def __init__(self, registry: Registry, output: Schema, model_urls: tuple[str, ...]) -> None:
+    def __init__(self, call: str, registry: Registry, output: Schema, model_urls: tuple[str, ...]) -> None:
+        self._call = call
         self._registry = registry
         self._output = output
-        self._stored_names = {field.name for url in model_urls for field in registry.get(url).properties}
+        self._models = {url: _list_marks(registry.get(url)) for url in model_urls}
+        self._secrets = {name for names in self._models.values() for name in names if is_secret(name)}
+        self._logged = set[str]()
 
     def apply(self, reply: object) -> object:
         """Return a reply without the stored fields that its call does not declare."""
-        return self._cut(reply, self._output)
-
-    def _cut(self, value: Any, declared: Schema | None) -> object:  # noqa: ANN401 - checked here
-        """Return the declared part of a value, or the value itself if that is all of it."""
-        kept: object = value
-        if isinstance(value, list):
-            kept = [self._cut(item, declared) for item in value]
-        elif isinstance(value, tuple):
-            kept = tuple(self._cut(item, declared) for item in value)
-        elif isinstance(value, Mapping):
-            kept = self._cut_mapping(value, declared)
-        elif hasattr(type(value), "__schema__"):
-            kept = {} if declared is None else self._cut_object(value, declared)
-        elif isinstance(value, Struct) or dataclasses.is_dataclass(type(value)):
-            fields = _read_fields(value)
-            kept_fields = self._cut_mapping(fields, declared)
-            kept = value if kept_fields == fields else kept_fields
-        return value if kept is value or kept == value else kept
-
-    def _cut_mapping(self, given: Mapping[Any, object], declared: Schema | None) -> dict[Any, object]:
-        fields = {} if declared is None else self._select_fields(given, declared)
-        kept = {}
-        for name, value in given.items():
-            if name in fields:
-                kept[name] = fields[name]
-            elif name not in self._stored_names:
-                kept[name] = self._cut(value, None)
+        left_out = set[str]()
+        kept = self._cut(reply, self._find_declared(reply), left_out)
+        if new := left_out - self._logged:
+            self._logged |= new
+            logger.warning(_LEFT_OUT, self._call, ", ".join(sorted(new)))
         return kept
 
-    def _cut_object(self, obj: Any, declared: Schema) -> object:  # noqa: ANN401 - of any schema
-        given = structs.asdict(obj)
-        fields = self._select_fields(given, declared)
-        if obj.__schema__.url == declared.url and fields == given:
+    def _find_declared(self, reply: object) -> Schema:
+        """Return the schema of a reply. As in the original system, an object can stand for the field that holds it."""
+        first = reply[0] if isinstance(reply, list | tuple) and reply else reply
+        fields = _read_fields(first) or {}
+        urls = [schema.url] if (schema := _get_schema(first)) else self._find_models(fields)
+        if self._output.url in urls or not urls:
+            return self._output
+        for field in self._output.properties:
+            is_whole_block = len(self._output.properties) == 1 and field.name not in fields
+            if field.reference in urls or (field.reference and is_whole_block):
+                return self._registry.get(field.reference)
+        return self._output
+
+    def _find_models(self, fields: Mapping[Any, object]) -> list[str]:
+        """Return the urls of the models of which a dictionary has all fields, so that it counts as a stored object."""
+        return [url for url, names in self._models.items() if names <= fields.keys()]
+
+    def _cut(self, value: object, declared: Schema | None, left_out: set[str]) -> object:
+        """Return the declared part of a value, or the value itself if that is all of it."""
+        if isinstance(value, list | tuple):
+            items = [self._cut(item, declared, left_out) for item in value]
+            if all(kept is item for kept, item in zip(items, value, strict=True)):
+                return value
+            return items if isinstance(value, list) else tuple(items)
+        given = _read_fields(value)
+        if given is None:
+            return value
+        schema = _get_schema(value)
+        if schema and not _is_computed(schema):
+            return self._cut_object(value, given, declared, left_out)
+        kept = self._cut_mapping(given, declared, left_out)
+        return value if _is_same(kept, given) else kept
+
+    def _cut_mapping(self, given: Mapping[Any, object], declared: Schema | None, left_out: set[str]) -> dict[Any, Any]:
+        fields = self._select_fields(given, declared, left_out)
+        stored = self._secrets.union(*(self._models[url] for url in self._find_models(given))) - {"id"}
+        left_out.update((stored & given.keys()) - fields.keys())
+        return {
+            name: fields[name] if name in fields else self._cut(value, None, left_out)
+            for name, value in given.items()
+            if name in fields or name not in stored
+        }
+
+    def _cut_object(
+        self, obj: object, given: Mapping[str, object], declared: Schema | None, left_out: set[str]
+    ) -> object:
+        fields = self._select_fields(given, declared, left_out)
+        left_out.update(given.keys() - fields.keys() - {"id"})
+        if declared is None:
+            return {}
+        if getattr(_get_schema(obj), "url", "") == declared.url and _is_same(fields, given):
             return obj
         try:
             return declared.convert(fields)
         except InputError:  # a field has another type than declared; the change is stored, so the call must not fail
             return declared.type(**fields)
 
-    def _select_fields(self, given: Mapping[str, object], declared: Schema) -> dict[str, object]:
+    def _select_fields(self, given: Mapping[Any, Any], declared: Schema | None, left_out: set[str]) -> dict[str, Any]:
+        if declared is None:
+            return {}
         fields = {}
         for field in declared.properties:
-            if field.name in given:
-                value = given[field.name]
-                fields[field.name] = self._cut(value, self._registry.get(field.reference)) if field.reference else value
+            if field.name in given and field.reference:
+                fields[field.name] = self._cut(given[field.name], self._registry.get(field.reference), left_out)
+            elif field.name in given:
+                fields[field.name] = given[field.name]
         if declared.has_id and "id" in given:
             fields["id"] = given["id"]
         return fields
 
 
-def _read_fields(record: Any) -> dict[str, object]:  # noqa: ANN401 - a struct or a dataclass
-    if isinstance(record, Struct):
-        return structs.asdict(record)
-    return {field.name: getattr(record, field.name) for field in dataclasses.fields(record)}
+def _list_marks(model: Schema) -> set[str]:
+    """Return the keys by which a dictionary is known as an object of a model. A single field is not enough."""
+    names = {field.name for field in model.properties}
+    return names if len(names) > 1 else {*names, "id"}
+
+
+def _get_schema(value: object) -> Schema | None:
+    return getattr(type(value), "__schema__", None)
+
+
+def _is_computed(schema: Schema) -> bool:
+    """Return whether a schema is a block of a package's call. The calls of the host answer with what is stored."""
+    return schema.url.startswith("actors.") and not schema.url.startswith(f"actors.{OWN_NAMESPACE}.")
+
+
+def _read_fields(value: Any) -> Mapping[Any, object] | None:  # noqa: ANN401 - checked here
+    """Return the fields of a dictionary, a struct or a dataclass; None for any other value."""
+    if isinstance(value, Mapping):
+        return value
+    if isinstance(value, Struct):
+        return structs.asdict(value)
+    if dataclasses.is_dataclass(type(value)):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    return None
+
+
+def _is_same(kept: Mapping[Any, object], given: Mapping[Any, object]) -> bool:
+    return len(kept) == len(given) and all(value is given[name] for name, value in kept.items())
 
 
 class FilteredReply(NamedTuple):

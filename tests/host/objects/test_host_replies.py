@@ -76,12 +76,26 @@ def open_club(start, write_package):
         (PROFILES, "replace(self._output.new(), members=[ann])", {"members": [{**PROFILE, "id": 1}]}),
         (PROFILES, "make_dataclass('Page', ['members'])([ann])", {"members": [{**PROFILE, "id": 1}]}),
         ("card = (dict)", "ann", {"card": {"bank": "Hill", "number": "4711"}}),
+        ("member = (O) !tfgrid.club.profile.1", "ann", {**PROFILE, "id": 1}),
+        (PROFILES, "accounts.find()", [{**PROFILE, "id": 1}]),
+        (PROFILES, "[to_dict(ann)]", [{**PROFILE, "id": 1}]),
+        ("email = (S)", "{**to_dict(ann), 'sent': 2}", {**PROFILE, "id": 1, "sent": 2}),
+        ("", "{'email': ann.email, 'password_': ann.password_}", PROFILE),
         ("", "{'done': True}", {"done": True}),
         ("", "None", None),
     ],
 )
 def test_a_reply_is_cut_down_to_what_its_call_declares(open_club, out, reply, expected):
     assert msgspec.to_builtins(open_club(out, reply).club_show()) == expected
+
+
+def test_the_log_names_each_field_once_that_a_reply_has_lost(open_club, caplog):
+    manager = open_club("email = (S)", "ann")
+    for _ in range(2):
+        manager.club_show()
+    (record,) = caplog.records
+    assert record.message.startswith("the reply of club_show lacks stored fields")
+    assert "does not declare: card, password_, role." in record.message
 
 
 def test_a_client_and_a_proxy_get_no_more_than_the_handle(open_club):
