@@ -83,7 +83,7 @@ def restore_store(
 
     A store at ``target`` is a `Conflict`, unless ``replace`` is set. Then no process may have it open, and it stays
     until the new one is checked. The new store skips the ids that may have been assigned since the backup
-    (``docs/reference/recovery.md``).
+    (``docs/restoring.md``).
     """
     require_folder(source)
     source = Path(source)

@@ -1,4 +1,4 @@
-"""The mark of a store that was restored from an earlier state (``docs/reference/recovery.md``).
+"""The mark of a store that was restored from an earlier state (``docs/restoring.md``).
 
 Such a store has forgotten ids that nodes, services and bank transfers still use, so it must not assign them again.
 """

@@ -1,6 +1,6 @@
 """Tells the server which reservations this node has, so that a restored one can adopt them.
 
-See ``docs/reference/recovery.md``.
+See ``docs/restoring.md``.
 """
 
 import logging

@@ -1,6 +1,6 @@
 """What nodes run although a restored store has forgotten it, and the checks that protect it.
 
-See ``docs/reference/recovery.md``.
+See ``docs/restoring.md``.
 """
 
 from collections.abc import Iterator, Sequence

@@ -1,4 +1,4 @@
-"""Compares what a node runs with what the store knows (``docs/reference/recovery.md``)."""
+"""Compares what a node runs with what the store knows (``docs/restoring.md``)."""
 
 from collections.abc import Iterable, Sequence
 

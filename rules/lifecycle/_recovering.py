@@ -1,4 +1,4 @@
-"""Repairs the reservations of a store that was restored from a backup (``docs/reference/recovery.md``).
+"""Repairs the reservations of a store that was restored from a backup (``docs/restoring.md``).
 
 These are no events of the table of states. They stand in for events that have happened, but that the store has lost.
 """

@@ -174,6 +174,13 @@ def test_the_readme_names_the_eleven_calls_before_it_says_how_to_install():
     assert len(set(re.findall(r"`(\w+)`", top)) & CALLS.keys()) == 11
 
 
+def test_the_readme_installs_with_the_commands_of_the_page_on_installing():
+    readme, page = ((REPOSITORY / name).read_text(encoding="utf-8") for name in ("README.md", "docs/install.md"))
+    commands = re.findall(r"(?m)^\$ .* install .*", readme)
+    assert commands
+    assert set(commands) <= set(page.splitlines())
+
+
 def test_no_page_names_a_file_that_is_gone():
     """A path that begins with a folder of the repository exists; packages.md describes another package."""
     folders = "|".join(re.escape(each.name) for each in REPOSITORY.iterdir() if each.is_dir())

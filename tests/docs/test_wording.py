@@ -66,10 +66,10 @@ def test_planted_releases_are_found():
     assert find_releases(text) == {"0.3", "0.4.0"}
 
 
-def test_only_the_page_on_compatibility_tells_of_releases():
+def test_only_the_pages_on_upgrades_and_compatibility_tell_of_releases():
     """Benchmarks also name the version that they measured, and the steps of a release have an example."""
     pages = {page.name for page in PAGES if find_releases(page.read_text(encoding="utf-8"))}
-    assert pages == {"compatibility.md", "performance.md", "CONTRIBUTING.md"}
+    assert pages == {"compatibility.md", "upgrading.md", "performance.md", "CONTRIBUTING.md"}
 
 
 def test_the_help_names_no_release_and_uses_no_synonym_of_a_main_word():

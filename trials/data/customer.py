@@ -330,7 +330,7 @@ class Customer:
         return json.loads(self.type("backup", "now", self.app, *KEY, "--json"))["snapshot_id"]
 
     def lose_grid_and_restore(self):
-        """Follow ``docs/own-server.md``, "If the server is lost". Only for that, her computer has restic."""
+        """Follow ``docs/restoring.md``, "If your own server is lost". Only for that, her computer has restic."""
         status = self.get_status()
         laptop = self.grid.laptop
         path = laptop.environment["PATH"]

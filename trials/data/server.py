@@ -13,7 +13,7 @@ from workloadmanager.errors import Conflict
 
 
 class Operator:
-    """He follows ``docs/operating.md``, "Restore the store".
+    """He follows ``docs/restoring.md``, "Restore the store".
 
     Attributes:
         keeps_ids: whether he puts the files back as they were, as ``bcdb restore`` of release 0.17 does. That release

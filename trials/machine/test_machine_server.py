@@ -16,7 +16,8 @@ def wait_for_server(around):
 
 
 def test_certbot_and_setup_make_a_grid_that_a_customer_joins(around, machine, alice):
-    machine.install("docs/setup.md", "Install and start")
+    machine.install("docs/install.md", "On a server")
+    machine.install("docs/setup.md", "Start the server")
     machine.run(f"cat {AUTHORITIES} >> /etc/ssl/certs/ca-certificates.crt")
     account = f"--server {around.authority.url} --non-interactive --agree-tos --register-unsafely-without-email"
     machine.run(f"certbot certonly --standalone -d {HOST} {account}")

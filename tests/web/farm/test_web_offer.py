@@ -79,7 +79,7 @@ def test_further_machines_skip_the_first_step_and_a_form_sent_twice_makes_one_fa
 
 
 def test_the_page_has_the_lines_of_the_manual_for_the_installation(send):
-    manual = (Path(__file__).parents[3] / "docs/nodes.md").read_text(encoding="utf-8").partition("## Install")[2]
+    manual = (Path(__file__).parents[3] / "docs/install.md").read_text(encoding="utf-8").partition("## On a node")[2]
     lines = re.findall(r"^\$ (sudo (?!workloadmanager).*)", manual.partition("\n## ")[0], re.MULTILINE)
     assert lines
     assert " ".join(lines) in send()
