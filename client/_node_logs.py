@@ -1,4 +1,4 @@
-"""Reads logs from a node's HTTP server, which answers inside each customer network (``docs/reference/tools.md``)."""
+"""Reads logs from a node's HTTP server, which answers inside each customer network (``docs/logs.md``)."""
 
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,4 +1,4 @@
-"""The SSH connection of a customer to the node of a workload (``docs/reference/tools.md``).
+"""The SSH connection of a customer to the node of a workload (``docs/logs.md``).
 
 The connection runs in a thread of its own. So it sends keepalives while its caller waits for a slow pipe.
 """

@@ -1,4 +1,4 @@
-"""The requests that the tools send to a node over SSH (``docs/reference/tools.md``), as JSON in a session's command.
+"""The requests that the tools send to a node over SSH (``docs/logs.md``), as JSON in a session's command.
 
 A node that refuses a request ends the session with an SSH exit signal: its name is the error's ``kind``, and it carries
 the message. So refusals never mix with the output and the exit status of a customer's command.

@@ -1,4 +1,4 @@
-"""Stops the containers of a node when its machine shuts down (``docs/reference/containers.md``, "Stopping").
+"""Stops the containers of a node when its machine shuts down (``docs/deploy.md``, "How a program is stopped").
 
 systemd unmounts podman's storage meanwhile, so this runs no podman command: it sends the signals itself.
 """

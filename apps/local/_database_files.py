@@ -1,4 +1,4 @@
-"""Packs a single file with its logs, as its volume has them (``docs/reference/containers.md``, "Database files")."""
+"""Packs a single file with its logs, as its volume has them (``docs/data.md``, "Database files")."""
 
 from collections.abc import Iterator
 from functools import partial

@@ -1,4 +1,4 @@
-"""The order in which containers start and stop (``docs/internals/node.md``, ``docs/reference/containers.md``)."""
+"""The order in which containers start and stop (``docs/internals/node.md``, ``docs/deploy.md``)."""
 
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence

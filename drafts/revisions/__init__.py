@@ -1,4 +1,4 @@
-"""Writes the next revision of a reservation (``docs/reference/revisions.md``).
+"""Writes the next revision of a reservation (``docs/deploy.md``).
 
 Begin with `_base`, which reads what runs now. The new data comes from a file (`_matching`, `_sites`), from single
 changes (`_edits`, `_mounts`, `_devices`, `_stopping`) or from an earlier revision (`_rollback`). `_propose` writes the

@@ -1,6 +1,6 @@
 """A customer's devices: the WireGuard peers of a network that are not nodes.
 
-See ``docs/reference/revisions.md``, "Devices".
+See ``docs/reference/dashboard.md``, "Devices".
 
 Their names are in the list ``devices`` of the signed JSON, outside the model.
 """

@@ -1,4 +1,4 @@
-"""Writes the next revision of a reservation, and gets its plan from a dry run (``docs/reference/revisions.md``)."""
+"""Writes the next revision of a reservation, and gets its plan from a dry run (``docs/deploy.md``)."""
 
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping

@@ -1,6 +1,6 @@
 """Revisions that stop, start, restart or update containers.
 
-See ``docs/reference/revisions.md``, "Stopping and starting".
+See ``docs/deploy.md``, "Stop and start".
 """
 
 from collections.abc import Collection, Iterable, Sequence

@@ -1,4 +1,4 @@
-"""Moves a folder's data when a version of a container gives it another home (``docs/reference/containers.md``).
+"""Moves a folder's data when a version of a container gives it another home (``docs/data.md``).
 
 ``homes.json`` beside the container's disk says where its data is now, whichever version has put it there. It changes
 only after all copies are complete, and their sources go only after that. So a failure or a crash loses nothing.

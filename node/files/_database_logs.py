@@ -1,4 +1,4 @@
-"""Keeps the logs of a database together with it, if it is a mounted file (``docs/reference/containers.md``).
+"""Keeps the logs of a database together with it, if it is a mounted file (``docs/data.md``).
 
     resting in the file's volume  →  `lend`, just before a program starts  →  beside the mount point
                                   ←  `collect`, before that place goes     ←

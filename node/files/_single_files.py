@@ -1,4 +1,4 @@
-"""Mounts the one file of a volume, such as a database (``docs/reference/containers.md``, "Where data is").
+"""Mounts the one file of a volume, such as a database (``docs/data.md``).
 
 To backups, restores and moves, it is a volume like any other. A container that mounts all of it could replace the
 file with a symlink, so the node opens the file itself.

@@ -1,6 +1,6 @@
 """The node's SSH server, which gives customers logs, commands, archives and port forwarding.
 
-See ``docs/reference/tools.md``.
+See ``docs/logs.md``.
 
 ::
 

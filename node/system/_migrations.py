@@ -1,4 +1,4 @@
-"""Records which program has proven itself on the data of a container (``docs/reference/revisions.md``).
+"""Records which program has proven itself on the data of a container (``docs/deploy.md``).
 
 Any other program may migrate that data. The record is in the container's folder, so it outlives each version.
 """

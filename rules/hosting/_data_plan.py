@@ -1,4 +1,4 @@
-"""What a revision does to the data in the folders of containers (``docs/reference/revisions.md``, "Data").
+"""What a revision does to the data in the folders of containers (``docs/data.md``, "When a change moves data").
 
 A folder's data has one home: a volume, or the container's own disk if its image declares the folder as a ``VOLUME``.
 The node moves it between these two, and between a volume and one inside it. Any other change of home

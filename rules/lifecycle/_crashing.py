@@ -1,4 +1,4 @@
-"""Keeps the reports of a crash loop out of the history (``docs/reference/containers.md``, "Exits")."""
+"""Keeps the reports of a crash loop out of the history (``docs/logs.md``, "Exits and restarts")."""
 
 from ...common.words import HOUR
 from ..reservation._case import Case, Step

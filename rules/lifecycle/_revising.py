@@ -1,4 +1,4 @@
-"""Conditions and effects of the table of states, for revisions (``docs/reference/revisions.md``).
+"""Conditions and effects of the table of states, for revisions (``docs/deploy.md``).
 
 The first lines of the docstrings are printed on the page ``docs/reference/states.md``.
 """

@@ -1,6 +1,6 @@
 """The capacity and public names that farmers have confirmed, and what a revision adds.
 
-See ``docs/reference/revisions.md``.
+See ``docs/deploy.md``.
 """
 
 from collections.abc import Collection, Iterable, Mapping

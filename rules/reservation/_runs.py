@@ -1,4 +1,4 @@
-"""What a node reports of the starts and exits of a container (``docs/reference/containers.md``, "Exits")."""
+"""What a node reports of the starts and exits of a container (``docs/logs.md``, "Exits and restarts")."""
 
 import heapq
 from typing import Annotated

@@ -1,4 +1,4 @@
-"""Words what a change does to the logs of databases (``docs/reference/containers.md``, "Database files").
+"""Words what a change does to the logs of databases (``docs/data.md``, "Database files").
 
 Only a node sees whether a program leaves a log behind. Its failure is a message, so this module also reads that.
 """

@@ -29,7 +29,7 @@ def list_customer_pages():
     headings = ("Start", "Run an app", "For customers")
     sections = [index.partition(f"## {heading}\n")[2].partition("\n#")[0] for heading in headings]
     pages = re.findall(r"\(([\w/-]+\.md)\)", "".join(sections))
-    assert {"first-app.md", "deploy.md", "paying.md", "reference/revisions.md"} <= set(pages)
+    assert {"first-app.md", "deploy.md", "paying.md", "reference/order-files.md"} <= set(pages)
     return pages
 
 

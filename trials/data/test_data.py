@@ -1,4 +1,4 @@
-"""No command or mishap loses a record that a real app has acknowledged (``docs/reference/containers.md``)."""
+"""No command or mishap loses a record that a real app has acknowledged (``docs/data.md``)."""
 
 import time
 

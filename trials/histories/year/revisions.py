@@ -1,4 +1,4 @@
-"""The books of revisions, written from ``docs/reference/revisions.md`` and not from the code that they check."""
+"""The books of revisions, written from ``docs/deploy.md`` and not from the code that they check."""
 
 from __future__ import annotations
 
