@@ -2,6 +2,9 @@
 """Write the types in ``models/``: those of documents, replies, calls and signed texts, from where each is declared.
 
 Run it with ``make stubs``. With ``--check`` it writes nothing, and fails if a file is not up to date.
+
+They are generated so that no field stands twice. The handle hides its ``__getattr__`` from type checkers, or they would
+accept every typo. The price is that they do not know the calls of other packages.
 """
 
 from __future__ import annotations

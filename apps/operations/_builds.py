@@ -1,4 +1,7 @@
-"""Builds the images of a Compose project. A plan needs them first, as it signs their digests."""
+"""Builds the images of a Compose project. A plan needs them first, as it signs their digests.
+
+So planning takes as long as the builds. In return, the customer signs exactly the text that she was shown.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field

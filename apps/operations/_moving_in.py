@@ -5,6 +5,9 @@
 It keeps no state. The signed text says whether the app still awaits its data. Another run copies all volumes again,
 as nothing tells whether a folder has changed in between. It first signs a revision, so that a run which still goes on
 elsewhere can neither fill nor start the app any more.
+
+After an interruption, all data is copied again. Nothing tells whether a mounted folder has changed in between, and a
+mix of two moments can damage a database.
 """
 
 import os

@@ -1,4 +1,8 @@
-"""Where snapshots go: the URL, the login and the password of a restic repository."""
+"""Where snapshots go: the URL, the login and the password of a restic repository.
+
+The password is an HMAC-SHA256 of the repository's name, with the customer's private key. Browsers can compute that,
+too. So the key and the URL are enough for a restore.
+"""
 
 import hmac
 import re

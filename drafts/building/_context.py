@@ -1,4 +1,12 @@
-"""The files of a build, and their fingerprint. It is the same in each clone of a repository, whatever its dates are."""
+"""The files of a build, and their fingerprint. It is the same in each clone of a repository, whatever its dates are.
+
+A builder's cache cannot tell unchanged code: a CI job has none, and each build there has another digest. So we read
+``.dockerignore`` ourselves, and a test compares that with podman. Libraries for ``.gitignore`` have other rules, and
+the one in Docker's SDK is not public.
+
+The builder gets a copy of the context. So the fingerprint describes what was built, and secrets stay out in the same
+way with docker and podman. The price is the time and the space for that copy.
+"""
 
 import hashlib
 import json

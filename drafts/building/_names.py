@@ -2,6 +2,8 @@
 
 The fingerprint lets any computer see that the code is the same. The id gives each image a tag of its own, as registries
 delete images without a tag, and a rollback or a restore needs them.
+
+The tag in ``image`` is never pushed. Otherwise the next `up` could pull it, and would not build the edited code.
 """
 
 import re

@@ -1,4 +1,8 @@
-"""A Compose file as a tree whose values know their path and line, and the merging of an override file."""
+"""A Compose file as a tree whose values know their path and line, and the merging of an override file.
+
+No library reads Compose files for us. Our parser for order files already handles line numbers and anchors.
+python-dotenv expands neither ``$NAME`` nor ``$$``, and podman-compose is under the GPL.
+"""
 
 import re
 from dataclasses import dataclass, replace

@@ -4,6 +4,9 @@ See ``docs/backups.md``.
 
 Only its node can read a sealed value, so an app would die with that node. Each copy is sealed to the customer's public
 key, so the dashboard can write one, too. Its label names the original box and that key.
+
+The copies are a field and no option, because earlier servers, nodes and clients ignore such a field, but refuse an
+unknown option.
 """
 
 import base64

@@ -1,4 +1,8 @@
-"""What a customer asks for, however she wrote it. Each reader makes a `Spec`, and `plan` makes a reservation of it."""
+"""What a customer asks for, however she wrote it. Each reader makes a `Spec`, and `plan` makes a reservation of it.
+
+So Compose files, order files, flags and forms are placed, checked and sealed alike. A workload keeps the fields of its
+model as plain data: an order file can set each of them, and classes of our own would repeat the models.
+"""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager

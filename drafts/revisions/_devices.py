@@ -3,6 +3,8 @@
 See ``docs/reference/dashboard.md``, "Devices".
 
 Their names are in the list ``devices`` of the signed JSON, outside the model.
+
+Each device gets a subnet of its own, so several work at once, and the key file alone adds a new one.
 """
 
 from collections import Counter

@@ -1,6 +1,7 @@
 """Keeps secrets out of the HTML of the order form.
 
-Between two pages, they travel in the hidden field ``kept``, encrypted with a key that only this process has.
+Between two pages, they travel in the hidden field ``kept``, encrypted with a key that only this process has. It
+decrypts them only for the same user. After a restart, the user has to type them again.
 """
 
 import re

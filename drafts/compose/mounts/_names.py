@@ -1,6 +1,7 @@
 """What follows from the name of a mounted path: what it probably is, and what its volume is called.
 
-The names of volumes must be stable, as a later `up` finds each volume by its name.
+The names of volumes must be stable, as a later `up` finds each volume by its name. So a name derives from the source or
+the mount path, and never from the mount's position.
 """
 
 import hashlib

@@ -3,6 +3,9 @@
 The first use downloads the packages from Debian's mirror, which takes some minutes. The layers are kept in `CACHE`,
 by a digest of their recipe. The self-hosted apps come from pip, npm and conda-forge instead, in pinned versions.
 What the official images add to a program is in ``files/``.
+
+The images lack what no test runs, such as manuals, Perl and PostgreSQL's compiler, because a node pulls them for nearly
+each test.
 """
 
 from __future__ import annotations

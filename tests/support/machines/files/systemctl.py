@@ -4,6 +4,9 @@ Its arguments are a folder for the logs, the name of the program, and the argume
 
 systemd itself reads each unit, in ``systemd-analyze verify``. This starts the command that it finds, with its
 variables, folders and credentials. All runs as root and without a sandbox. Nothing is restarted, and no timer fires.
+
+The variations of ``setup`` and ``node join`` use it, because each needs a new machine, and installing a whole one takes
+a minute.
 """
 
 import os
