@@ -250,8 +250,12 @@ class Phonebook:
 
         ``size`` limits their stored bytes.
         """
+        return self.fill_page(Page(limit, size), name=name, email=email, cursor=cursor)
+
+    def fill_page(self, page: Page, *, name: str, email: str, cursor: int) -> builtins.list[UserEntry]:
+        """Return as many of those users as a page holds."""
         return self.users.list(
-            Page(limit, size),
+            page,
             where=("name", same_name(name)) if name else ("email", same_name(email)) if email else None,
             after=max(cursor - 1, 0),
             fits=lambda user: not email or same_name(user.email) == same_name(email),

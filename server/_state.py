@@ -33,6 +33,8 @@ OWN_NAMESPACE = "tfgrid.workloadmanager"
 MAX_NAME_LENGTH = 255
 PAGED = frozenset({"reservation_list", "workloads_list", "nodes_list", "farms_list", "users_list"})
 """The calls whose replies are pages of a list."""
+MORE = {"more": True}
+"""What a reply has beside its fields if the server has ended its list early (``docs/reference/lists.md``)."""
 _UNSIGNED = frozenset(
     {"users_register", "users_get_invitation", "users_accept_invitation", "users_confirm_notifications"}
 )
@@ -179,10 +181,8 @@ class ServerState:
         caller = demote_outsider(self.context, caller)
         return self.health().as_dict() | ({"checks": []} if caller.role is Role.stranger else {})
 
-    def one_page(self, arguments: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Cap the ``limit`` in the arguments of a list at ``maximum_page``, also if it is missing or 0."""
+    def drop_large_limit(self, arguments: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return the arguments of a list without a ``limit`` above ``maximum_page``, which may not fit its type."""
         limit = arguments.get("limit")
-        maximum = self.limits.maximum_page
         number = int(limit) if isinstance(limit, str) and _DIGITS.fullmatch(limit) else limit
-        is_too_large = number in (None, "") or (type(number) is int and (number == 0 or number > maximum))
-        return {**arguments, "limit": maximum} if is_too_large else arguments
+        return {**arguments, "limit": 0} if type(number) is int and number > self.limits.maximum_page else arguments

@@ -181,6 +181,8 @@ class Request(msgspec.Struct, frozen=True):
     named: dict[str, Any] = msgspec.field(default_factory=dict)  # arguments that can be names; ids replace them
     is_assumed: bool = False  # the server reports for a node that never does
     earlier: list[int] = msgspec.field(default_factory=list)  # receives the id if a registration is a repeated one
+    page_entries: int = 0  # the most entries of a list, whatever its ``limit`` is; 0 for no limit
+    cuts: list[int] = msgspec.field(default_factory=list)  # receives the length of a list that has ended early
 
     def __repr__(self) -> str:
         """Return name and caller, without the arguments, which may be secret."""

@@ -17,9 +17,7 @@ from ._replies import ErrorDetails, Reply
 
 logger = logging.getLogger(__name__)
 
-_LEFT_OUT = (
-    "the reply of %s lacks stored fields that its block 'out' does not declare: %s. Declare what it needs."
-)
+_LEFT_OUT = "the reply of %s lacks stored fields that its block 'out' does not declare: %s. Declare what it needs."
 
 
 class ReplyFilter:

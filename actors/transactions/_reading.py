@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import TypeVar
+from typing import Self, TypeVar
 
 from ...bcdb import Reader, Transaction
 from ...errors import InputError, Overloaded, Problem, Unavailable
@@ -11,6 +11,7 @@ from ...rules import Resources
 from ..claims._capacity import BATCH, Reserved, add_all, add_new, reserved_in
 from ..derived._ledger import FarmLedger
 from ..derived._updates import backfill_batch, needs_backfill
+from ..runtime._access import Request
 from ..runtime._context import Context
 from ..runtime._tasks import Tasks
 from ._changes import expire, expire_due
@@ -32,17 +33,32 @@ class Page:
     """
 
     def __init__(self, limit: int, size: int) -> None:
+        self._wanted = limit
         self._limit = limit
         self._size = size
         self._number = 0
         self._taken = 0
+        self._cuts = list[int]()
+
+    @classmethod
+    def of(cls, request: Request, limit: int, maximum: int = 0) -> Self:
+        """Return the page for a request, whose server learns if it leaves out entries that its caller has asked for."""
+        page = cls(limit, request.page_bytes)
+        page._limit = min(filter(None, (limit, maximum, request.page_entries)), default=0)
+        if request.page_bytes:
+            page._cuts = request.cuts
+        return page
 
     def has_room(self, number: int = 1) -> bool:
-        """Return whether this many more entries fit."""
+        """Return whether this many more entries fit. Ask only for entries that exist."""
         if not self._number:
             return True
         in_number = not self._limit or self._number + number <= self._limit
-        return in_number and (not self._size or self._taken < self._size)
+        if in_number and (not self._size or self._taken < self._size):
+            return True
+        if not self._is_complete:
+            self._cuts.append(self._number)
+        return False
 
     def take(self, number: int, size: int) -> None:
         """Add entries, with the number of their stored bytes."""
@@ -51,11 +67,17 @@ class Page:
 
     def filled_from(self, entries: Iterator[T]) -> Iterator[T]:
         """Yield entries until the page is full. The caller must call `take` for each entry that it uses."""
-        if self.has_room():
-            for entry in entries:
-                yield entry
-                if not self.has_room():
-                    return
+        for entry in entries:
+            if not self.has_room():
+                return
+            yield entry
+            if self._is_complete:
+                return
+
+    @property
+    def _is_complete(self) -> bool:
+        """Whether it has as many entries as its caller has asked for."""
+        return 0 < self._wanted <= self._number
 
 
 @contextmanager
@@ -76,9 +98,9 @@ def reading(context: Context, *, sums: bool = False, ledger: bool = False) -> It
         while ledger and _needs_backfill(context):
             context.store.write(partial(backfill_batch, context))
     except (Overloaded, Unavailable):
-        if not context.store.drafts:
+        if not (context.store.drafts or context.store.is_sealed):
             raise
-        with context.store.draft() as draft:  # the store refuses changes, as with a full disk
+        with context.store.draft() as draft:  # the store refuses changes, as with a full disk or for a look
             now = context.deadline_time()
             expire(context, list(draft.due(now)), now, draft)
             yield draft

@@ -55,7 +55,7 @@ class FarmsEarnings(EntryCall):
         period = range(since, until or ALL_TIME.stop)
         with reading_ledger(self._context, farm_id, self._caller.tid) as ledger:
             months = list(_format_months(ledger, period))
-            payments = self._fill_page(ledger, period, cursor, Page(limit, self._request.page_bytes))
+            payments = self._fill_page(ledger, period, cursor, Page.of(self._request, limit))
             receipts = [] if cursor or limit else _list_deposits(ledger, period)
             held = _sum_held(ledger)
         deposits = list(map(self._format_deposit, receipts))

@@ -4,7 +4,7 @@ from concurrent.futures import Future
 from functools import partial
 from json import loads
 
-from ...actors import Access, Caller, Role, check_numbers, expire_due
+from ...actors import Access, Caller, Page, Role, check_numbers, expire_due
 from ...actors.balances._book import iter_balances
 from ...bcdb import Change, Transaction
 from ...common.words import count
@@ -141,9 +141,8 @@ class UsersList(_UserCall):
         check_numbers(cursor=cursor, limit=limit)
         if email and self._caller.role not in _SEE_ADDRESSES:
             raise PermissionDenied("only the operator can search by email address", path="email")
-        limit = min(limit or _MAX_PAGE_SIZE, _MAX_PAGE_SIZE)
-        size = self._request.page_bytes
-        users = self._phonebook.page(name=name, email=email, cursor=cursor, limit=limit, size=size)
+        page = Page.of(self._request, limit, _MAX_PAGE_SIZE)
+        users = self._phonebook.fill_page(page, name=name, email=email, cursor=cursor)
         return self._output.type(users=[self._shown(user) for user in users])
 
 

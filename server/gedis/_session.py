@@ -23,7 +23,7 @@ from .._budget import Slot
 from .._grants import Grant
 from .._large_requests import LARGE
 from .._logs import log_unexpected
-from .._state import PAGED, Route, ServerState
+from .._state import MORE, PAGED, Route, ServerState
 from ._resp import Encode, Format, error_line, json_reply, read_payload
 
 logger = logging.getLogger(__name__)
@@ -114,10 +114,8 @@ class Session:
         arguments = payload.arguments
         caller = self.caller
         encode = payload.encode
-        page_bytes = 0
         if route.name in PAGED:
-            arguments = self.state.one_page(payload.small())
-            page_bytes = self.state.limits.maximum_page_bytes
+            arguments = self.state.drop_large_limit(payload.small())
         elif route.name == "tools_ask":  # its ``wait`` is read below
             arguments = payload.small()
         elif route.name == "set_workload_result":  # signatures cover every byte of these texts
@@ -128,10 +126,16 @@ class Session:
             self._note_poll(arguments.get("node_id"))
         elif caller.role is Role.guest and route.name in ("set_workload_result", "workload_deleted"):
             caller = Caller(Role.guest, nodes=self._likely_nodes())
+        wait = seconds_to_wait(route.name, arguments)
+        kind = WaitingRequest if wait else Request
+        if route.name in PAGED:
+            limits = self.state.limits
+            request = kind(arguments, caller, page_bytes=limits.maximum_page_bytes, page_entries=limits.maximum_page)
+            encode = partial(_encode_page, request.cuts, encode)
+        else:
+            request = kind(arguments, caller)
         if command[0].lower() == _FIRST_POLL and (node_id := arguments.get("node_id") or caller.node_id):
             encode = partial(self._assume_deletions, str(node_id), encode)
-        wait = seconds_to_wait(route.name, arguments)
-        request = (WaitingRequest if wait else Request)(arguments, caller, page_bytes=page_bytes)
         if logger.isEnabledFor(logging.DEBUG):
             extra = {"request": request.name, "connection": self.number, "caller": str(caller)}
             logger.debug("calling %s", route.call.name, extra=extra)
@@ -185,3 +189,8 @@ class Session:
                 with suppress(WorkloadManagerError):  # the deletion is sent again, and assumed a day later
                     self.state.calls.ask_into("workload_deleted", report, None)
         return encode(reply)
+
+
+def _encode_page(cuts: list[int], encode: Encode, reply: Any) -> bytes:  # noqa: ANN401 - an object of a model
+    """Encode the reply to a list. It says so if the list has ended early."""
+    return encode(msgspec.structs.asdict(reply) | MORE if cuts else reply)

@@ -294,10 +294,9 @@ async def _get_reservation(request: LegacyRequest, reservation_id: int = 0) -> o
 
 
 async def _workloads(request: LegacyRequest) -> object:
-    """Return the workloads for a polling node."""
-    limit = request.server_state.limits.maximum_page
-    wanted = {**request.path_params, **request.filters(cursor="from"), "limit": limit}
-    return (await request.call("workloads_list", wanted)).workloads
+    """Return all workloads of a polling node, as a bare list cannot say that there are more."""
+    wanted = {**request.path_params, **request.filters(cursor="from")}
+    return (await ask_actor(request.server_state, "workloads_list", wanted, _GUEST, page_bytes=0)).workloads
 
 
 async def _report(request: LegacyRequest) -> None:

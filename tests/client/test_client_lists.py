@@ -1,6 +1,12 @@
 """Lists over the wire are as complete as in the process, however small the server's pages are."""
 
+import json
+import runpy
+import sys
+from types import SimpleNamespace
+
 import pytest
+import redis
 
 from workloadmanager.schema import to_json
 from workloadmanager.server import Gedis, Limits
@@ -78,16 +84,57 @@ LISTS = {
 }
 
 
+def name_node(world, arguments):
+    if "node_id" not in arguments:
+        return arguments
+    return {**arguments, "node_id": getattr(world, arguments["node_id"]).node_id}
+
+
 @pytest.mark.parametrize("call", LISTS)
 def test_lists_are_complete(world, client, call):
     """With every filter, up to a limit of any size; of a poll, what waits below the cursor is there once."""
 
     def reply(calls, arguments):
-        if call == "workloads_list" and "node_id" in arguments:
-            arguments = {**arguments, "node_id": getattr(world, arguments["node_id"]).node_id}
-        return to_json(getattr(calls, call)(**arguments))
+        return to_json(getattr(calls, call)(**name_node(world, arguments)))
 
     assert [each for each in LISTS[call] if reply(client, each) != reply(world.manager, each)] == []
+
+
+def list_ids(reply):
+    """The ids of the entries of a reply, each once for each of its lists."""
+    entries = reply.get("reservations", reply.get("workloads"))
+    return [entry.get("id", entry.get("workload_id")) for entry in entries], len(reply.get("ends", ()))
+
+
+def list_wanted_ids(world, call, arguments):
+    return list_ids(json.loads(to_json(getattr(world.manager, call)(**arguments))))
+
+
+@pytest.mark.parametrize("call", ["reservation_list", "workloads_list"])
+def test_a_plain_redis_client_is_told_if_its_list_has_ended_early_and_never_if_it_is_whole(world, call):
+    with redis.Redis.from_url(world.address.replace("tcp:", "redis:"), protocol=2) as connection:
+        for each in LISTS[call]:
+            arguments = name_node(world, each)
+            reply = json.loads(connection.execute_command(f"default.workload_manager.{call}", json.dumps(arguments)))
+            if reply.get("more"):
+                assert list_ids(reply) != list_wanted_ids(world, call, arguments | {"limit": 0}), each
+            else:
+                assert list_ids(reply) == list_wanted_ids(world, call, arguments), each
+
+
+@pytest.mark.parametrize("call", ["reservation_list", "workloads_list"])
+def test_the_actor_for_a_3bot_returns_all_pages(world, call, repository, monkeypatch):
+    """It gets the few names of js-sdk that it imports. ``make threebot`` runs it in a real 3Bot."""
+    errors = SimpleNamespace(Value=ValueError, NotFound=LookupError, Permission=PermissionError, Runtime=RuntimeError)
+    j = SimpleNamespace(exceptions=errors, servers=SimpleNamespace(threebot=None))
+    for module in ("jumpscale.loader", "jumpscale.servers.gedis.baseactor"):
+        monkeypatch.setitem(sys.modules, module, SimpleNamespace(j=j, BaseActor=object))
+    monkeypatch.setenv("WORKLOADMANAGER_THREEBOT", world.address)
+    actor = runpy.run_path(str(repository / "threebot/js-sdk/workloads/actors/workload_manager.py"))["Actor"]()
+    for each in LISTS[call]:
+        arguments = name_node(world, each)
+        reply = getattr(actor, call)(**arguments)
+        assert (list_ids(reply), "more" in reply) == (list_wanted_ids(world, call, arguments), False), each
 
 
 def test_workloads_stay_in_the_order_in_which_a_node_starts_them(world, client):

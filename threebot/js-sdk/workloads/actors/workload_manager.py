@@ -6,6 +6,7 @@ runs on the Python of the 3Bot, 3.9 or newer, and imports nothing of the workloa
 
 import json
 import os
+import re
 from collections.abc import Callable
 from urllib.parse import urlsplit
 
@@ -32,6 +33,8 @@ ERRORS = {
     "not_found": j.exceptions.NotFound,
     "permission": j.exceptions.Permission,
 }
+NO_LOGIN = "a 3Bot cannot log in; its owner can admit guests, as docs/threebot.md says under Rights"
+NOT_SET = 2**31 - 1
 TIMEOUT = 120  # seconds
 
 
@@ -59,9 +62,61 @@ def forward_call(name: str, arguments: dict) -> dict:
         if not str(error).startswith("{"):
             raise j.exceptions.Runtime(f"no workload manager answers at {address}: {error}") from None
         refusal = json.loads(str(error))
-        raise ERRORS.get(refusal["kind"], j.exceptions.Runtime)(refusal["message"]) from None
+        message = re.sub("log in first: .*", NO_LOGIN, refusal["message"])
+        raise ERRORS.get(refusal["kind"], j.exceptions.Runtime)(message) from None
     finally:
         connection.disconnect()
+
+
+def read_number(arguments: dict, name: str) -> int:
+    """Return an argument that the server has accepted as a number; 0 if it is not set."""
+    number = int(arguments.get(name) or 0)
+    return 0 if number == NOT_SET else number
+
+
+def list_reservations(arguments: dict) -> dict:
+    """Return all pages of ``reservation_list``, up to its ``limit``. An older server does not send ``more``."""
+    reply = page = forward_call("reservation_list", arguments)
+    reply.pop("more", None)
+    found = reply["reservations"]
+    limit = read_number(arguments, "limit")
+    step = -1 if arguments.get("order") == "newest" else 1
+    while page["reservations"] and not 0 < limit <= len(found):
+        rest = {"cursor": found[-1]["id"] + step, "limit": max(0, limit - len(found))}
+        page = forward_call("reservation_list", arguments | rest)
+        for field in reply:  # and the statuses
+            reply[field] += page[field]
+    return reply
+
+
+def list_workloads(arguments: dict) -> dict:
+    """Return all pages of ``workloads_list``, up to its ``limit``. Each repeats what is pending below its cursor."""
+    reply = page = forward_call("workloads_list", arguments)
+    reply.pop("more", None)
+    limit = read_number(arguments, "limit")
+    cursor = read_number(arguments, "cursor")
+    new = find_from(page, cursor)
+    taken = len(new)
+    while new and not 0 < limit <= taken:
+        cursor = read_reservation_id(page["workloads"][new[-1]]) + 1
+        page = forward_call("workloads_list", arguments | {"cursor": cursor, "limit": max(0, limit - taken), "wait": 0})
+        new = find_from(page, cursor)
+        taken += len(new)
+        if 0 < limit < taken:  # a page has its first reservation, whatever its size
+            break
+        for field in reply:  # and the ends
+            reply[field] += [page[field][position] for position in new]
+    return reply
+
+
+def find_from(page: dict, cursor: int) -> list[int]:
+    """Return the positions of the workloads in a page whose reservations have some id or a higher one."""
+    return [position for position, workload in enumerate(page["workloads"]) if read_reservation_id(workload) >= cursor]
+
+
+def read_reservation_id(workload: dict) -> int:
+    """Return the id of the reservation of a workload."""
+    return int(workload["workload_id"].partition("-")[0])
 
 
 def make_method(name: str) -> Callable[..., dict]:
@@ -72,6 +127,10 @@ def make_method(name: str) -> Callable[..., dict]:
         named = dict(zip(positional, values))
         if len(values) > len(positional) or named.keys() & arguments.keys():
             raise j.exceptions.Value(f"{name} takes {', '.join(positional)} in this order, and each argument once")
+        if name == "reservation_list":
+            return list_reservations(named | arguments)
+        if name == "workloads_list":
+            return list_workloads(named | arguments)
         return forward_call(name, named | arguments)
 
     method.__doc__ = f"{name}({', '.join(positional)}, …): see docs/reference/calls.md of the workload manager."
