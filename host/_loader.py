@@ -60,7 +60,7 @@ class Loader:
         self._attributes = attributes  # of the handle
         self._owners: dict[str, str] = {}  # the packages of the models, by url
         self.records.found(own)
-        self._add_models(own)
+        self.own_model_urls = self._add_models(own)
         self._add(Loaded(own, {**_actors_of(own), **extra_actors}))
 
     def load(self, paths: Iterable[str | Path], start: Callable[[Loaded], None]) -> None:

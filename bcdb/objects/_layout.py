@@ -48,11 +48,8 @@ class Layout:
         document = Document(body)
         for name, field in self.marked.items():
             value = getattr(obj, name)
-            normal = normalize_value(field, value)
-            is_empty = field.kind.shows(value) in (None, "", [], {})
-            is_unset = field.kind.name in _ADDRESSES and normal == field.kind.unset
-            values = document.unique if field.index == "&" and not (is_empty or is_unset) else document.indexed
-            values[self.indexes[name]] = encode_value(normal)
+            values = document.unique if field.index == "&" and not is_unset(field, value) else document.indexed
+            values[self.indexes[name]] = encode_value(normalize_value(field, value))
         return document
 
     def encode(self, obj: Object) -> Document:
@@ -93,6 +90,13 @@ class Layout:
         """Return the error for a value that is taken. It does not quote the value, which can be secret."""
         message = f"must be unique, and object {holder} of {self.url} has the same value"
         return Conflict(message, path=self.find_field(index))
+
+
+def is_unset(field: Property, value: object) -> bool:
+    """Return whether the value of a field means "not set". Some types have no such value."""
+    if field.kind.name in _ADDRESSES and normalize_value(field, value) == field.kind.unset:
+        return True
+    return field.kind.shows(value) in (None, "", [], {})
 
 
 def normalize_value(field: Property, value: Object) -> object:

@@ -42,7 +42,7 @@ class Comparison:
         self.removed: dict[str, Key] = {}
 
     def adapt(self, key: Key, body: bytes) -> bytes:
-        """Return a stored object with a value for each new ``guid``, and with the defaults that it would lose.
+        """Return a stored object with new ``guid`` values and the defaults that it would lose. What is unset stays so.
 
         Raises:
             Conflict: one of its values would mean something else.
@@ -74,7 +74,9 @@ class Comparison:
                 continue
             if name not in data and _loses_default(before, field):
                 data[name] = before.default
-            if name in data:
+            if name in data and _stays_unset(data[name], before, field):
+                data[name] = field.kind.empty()
+            elif name in data:
                 self._check_value(data[name], before, field, place)
             if field.reference:
                 inner = _Place(place.key, before.reference, field.reference, f"{place.prefix}{name}.", is_removed)
@@ -120,7 +122,23 @@ def _loses_default(before: Property, field: Property) -> bool:
     """Return whether an object that is older than a field would get another value of it."""
     if before.kind.name != field.kind.name:
         return False
+    if _corrects_first_name(before, field):
+        return False
     return before.default != field.default or before.choices[:1] != field.choices[:1]
+
+
+def _corrects_first_name(before: Property, field: Property) -> bool:
+    """Return whether the default of an enumeration has a new name, in place of one that is gone from its list."""
+    earlier = [name.casefold() for name in before.choices]
+    later = [name.casefold() for name in field.choices]
+    return bool(earlier and later) and earlier[0] not in later and later[0] not in earlier
+
+
+def _stays_unset(value: object, before: Property, field: Property) -> bool:
+    """Return whether a value means "not set", and its field gets another type that can be empty, too."""
+    if before.kind.name == field.kind.name or before.reference or field.reference:
+        return False
+    return _show_value(before, value) is None and not _show_value(field, field.kind.unset)
 
 
 def _show_value(field: Property, value: object) -> object:

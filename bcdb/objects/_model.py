@@ -4,6 +4,8 @@ from collections.abc import Iterator, Mapping
 from concurrent.futures import Future
 from itertools import cycle, islice
 
+from msgspec.structs import replace
+
 from ...errors import Conflict, InputError, Internal, NotFound
 from ...schema import Registry, brief
 from ...schema._structs import read_origin, set_origin
@@ -13,7 +15,7 @@ from ..tables._reader import Reader
 from ..tables._records import MAXIMUM_NUMBER, Document, Key, T, check_range
 from ..tables._transaction import Transaction
 from ..tables._writer import Change
-from ._layout import Layout, Object, encode_value, normalize_value
+from ._layout import Layout, Object, encode_value, is_unset, normalize_value
 from ._migration import Migration
 
 _PAGE_SIZE = 100  # objects in one query
@@ -100,7 +102,8 @@ class _Objects(Layout):
                 marked = ", ".join(self.marked) or "none"
                 message = f"is not a marked field of {self.url}, which has: {marked}; find needs a marker such as **"
                 raise InputError(message, path=brief(str(name)))
-        example = self.schema.convert(fields)
+        unset = {name: self._find_unset(name) for name, value in fields.items() if value is None}
+        example = replace(self.schema.convert(fields), **unset)
         is_migrated = self._is_migrated(reader)
         wanted: dict[str, str] = {}
         for name in sorted(fields):
@@ -111,6 +114,14 @@ class _Objects(Layout):
         if len(wanted) == 1:
             return reader.lookup(self.collection, *wanted.popitem(), after=after)
         return self._intersect(reader, wanted, after)
+
+    def _find_unset(self, name: str) -> object:
+        """Return what a search for None looks for in a field. That is "not set", and never another default."""
+        field = self.marked[name]
+        if field.reference or is_unset(field, field.kind.unset):
+            return field.kind.empty()
+        message = f"cannot be None, as each object of {self.url} has a value here; give one, or leave the field out"
+        raise InputError(message, path=name)
 
     def _intersect(self, reader: Reader, wanted: Mapping[str, str], after: int) -> Iterator[Key]:
         """Yield the ids that each index has under its wanted value.
@@ -170,7 +181,8 @@ class Model:
         """Return the objects whose marked fields have some values, or all objects, in the order of their ids.
 
         It returns at most ``limit`` of them, unless that is 0. To go on, pass the id of the last one as ``after``.
-        The fields can also be given as a mapping, as one with the name ``limit`` has to be.
+        The fields can also be given as a mapping, as one with the name ``limit`` has to be. None finds the objects in
+        which a field is not set.
         """
         with self._store.read() as reader:
             return self._objects.find(reader, {**wanted, **fields}, limit, after)

@@ -98,7 +98,7 @@ def test_the_refusal_does_not_quote_a_secret_value(restart):
 
 @pytest.mark.parametrize(
     ("earlier", "value", "later"),
-    [("(I)", 1, '"a,b" (E)'), ('"a,b" (E)', "b", "(I)"), ("(I)", None, "(I64)"), ("(LI)", [5], "(LT)")],
+    [("(I)", 1, '"a,b" (E)'), ('"a,b" (E)', "b", "(I)"), ("(I)", None, '"a,b" (E)'), ("(LI)", [5], "(LT)")],
 )
 def test_a_type_that_reads_the_same_number_in_another_way_is_refused(restart, earlier, value, later):
     save(restart(f"size = {earlier}"), size=value)
@@ -109,6 +109,20 @@ def test_a_type_that_reads_the_same_number_in_another_way_is_refused(restart, ea
 def test_a_wider_type_is_taken(restart, kind):
     save(restart("size** = (I)"), size=5)
     assert restart(f"size** = ({kind})").count(size=5) == 1
+
+
+@pytest.mark.parametrize("kind", ["I64", "F"])
+def test_a_value_that_is_not_set_stays_so_in_a_wider_type(restart, kind):
+    save(restart("size** = (I)"))
+    items = restart(f"size** = ({kind})")
+    assert items.get(1).size == items.new().size
+
+
+def test_a_name_that_no_object_was_saved_with_can_be_corrected(restart):
+    save(restart("name = (S)"), name="tea")
+    save(restart("name = (S)", 'state = "nwe,paid,snet" (E)'), state="paid")
+    items = restart("name = (S)", 'state = "new,paid,sent" (E)')
+    assert [str(item.state) for item in items.find()] == ["new", "paid"]
 
 
 def test_an_object_from_before_a_field_keeps_the_default_that_it_had(restart):
@@ -128,6 +142,7 @@ def test_each_start_warns_of_a_renamed_field_until_no_object_has_it(restart, pat
         caplog.clear()
         items = restart(*renamed, path=path)
         assert f"stored objects of {ITEM} have fields that the model no longer has: lines.text, name." in caplog.text
+        assert "save each object again, which ends this warning" in caplog.text
         for number in saved_ids:
             items.save(items.get(number)).result()
     caplog.clear()

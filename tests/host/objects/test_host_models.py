@@ -12,6 +12,7 @@ from support.world import World
 import workloadmanager
 from workloadmanager.bcdb import restore_store
 from workloadmanager.errors import Conflict, InputError, Internal, NotFound, PermissionDenied, Unavailable
+from workloadmanager.schema import NOT_SET
 
 from .shops import FIELDS, ITEM, export, list_files, save
 
@@ -332,6 +333,21 @@ def test_a_restored_store_does_not_give_the_id_of_a_lost_object_to_another_one(o
 def test_the_handle_names_the_models_that_there_are(open_shop):
     with pytest.raises(NotFound, match=f'no package has a model "item"; there are: {ITEM}'):
         open_shop().model("item")
+
+
+def test_the_handle_says_that_a_model_of_the_workload_manager_has_calls_instead(start):
+    with pytest.raises(NotFound, match="a model of the workload manager itself, whose objects only its calls return"):
+        start().model("tfgrid.workloads.reservation.1")
+
+
+def test_a_search_for_none_finds_what_is_not_set_and_never_the_default(open_shop):
+    items = open_shop(fields=("shelf** = 3 (I)", 'colour** = "red" (S)', "price** = 2.5 (F)")).model(ITEM)
+    save(items)
+    assert (items.count(shelf=None), items.count(colour=None)) == (0, 0)
+    unset = save(items, shelf=NOT_SET, colour="")
+    assert items.find(shelf=None) == items.find(colour=None) == [unset]
+    with pytest.raises(InputError, match="price: cannot be None"):
+        items.count(price=None)
 
 
 def test_a_call_with_the_name_model_replaces_the_method_of_the_handle(start, write_package):

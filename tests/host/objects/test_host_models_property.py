@@ -222,9 +222,9 @@ def test_no_changed_enumeration_or_renamed_field_changes_an_object_unannounced(
     for fields, marker, saves in versions:
         caplog.clear()
         lines = [f'{marker.format(field)} = "{",".join(names)}" (E)' for field, names in fields.items()]
+        defaults = {field: find_default(known.get(field, names), names) for field, names in fields.items()}
         expected = {
-            number: {field: values.get(field, known.get(field, names)[0]) for field, names in fields.items()}
-            for number, values in saved.items()
+            number: {field: values.get(field, defaults[field]) for field in fields} for number, values in saved.items()
         }
         with workloadmanager.start(path, packages=[write_package("shop", list_files(lines))]) as manager:
             if any(moves_a_name(values, known, fields) for values in expected.values()):
@@ -244,9 +244,55 @@ def test_no_changed_enumeration_or_renamed_field_changes_an_object_unannounced(
             assert manager.store.check() == []
 
 
+def find_default(earlier, later):
+    """Return the name that an object from before a field has there. It follows a correction of that name."""
+    is_corrected = earlier[0] not in later and later[0] not in earlier
+    return later[0] if is_corrected else earlier[0]
+
+
 def moves_a_name(values, earlier, later):
     return any(
-        name not in later[field] or later[field].index(name) != earlier[field].index(name)
+        name not in later[field] or (name in earlier[field] and later[field].index(name) != earlier[field].index(name))
         for field, name in values.items()
         if field in earlier
     )
+
+
+SIZES = st.lists(st.one_of(st.none(), st.integers(-1000, 1000)), min_size=1, max_size=4)
+STATES = ("nwe", "piad", "snet")
+CORRECTED = ("new", "paid", "sent")
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("new_path", ["disk", "postgres"], indirect=True)
+@settings(max_examples=settings.default.max_examples // 4)
+@given(
+    sizes=SIZES,
+    wider=st.sampled_from(["I", "I64", "F"]),
+    used=st.sets(st.sampled_from(STATES), min_size=1),
+    markers=st.lists(st.sampled_from(["{}", "{}**"]), min_size=2, max_size=2),
+    added=st.sampled_from([(), ("lost",)]),
+)
+@example(sizes=[None, 5], wider="F", used={"piad"}, markers=("{}**", "{}**"), added=())
+def test_a_harmless_change_is_taken_and_each_object_means_what_it_did(
+    new_path, write_package, sizes, wider, used, markers, added
+):
+    """A type gets wider, the names that no object has are corrected, and a name, a field or a marker is added."""
+
+    def start(*fields):
+        return workloadmanager.start(path, packages=[write_package("shop", list_files(fields))])
+
+    path = new_path()
+    earlier, later = (marker.format("size") for marker in markers)
+    objects = list(itertools.product(sizes, sorted(used)))
+    with start(f"{earlier} = (I)", f'state = "{",".join(STATES)}" (E)') as manager:
+        for size, state in objects:
+            save(manager.model(ITEM), size=size, state=state)
+    names = [old if old in used else new for old, new in zip(STATES, CORRECTED, strict=True)]
+    with start(f"{later} = ({wider})", f'state** = "{",".join([*names, *added])}" (E)', "note = (S)") as manager:
+        assert manager.packages["shop"].reason == ""
+        items = manager.model(ITEM)
+        unset = items.new().size
+        wanted = [(unset if size is None else size, state) for size, state in objects]
+        assert [(item.size, str(item.state)) for item in items.find()] == wanted
+        assert manager.store.check() == []
