@@ -24,6 +24,7 @@ from .host import (
     start_host,
 )
 from .host._handle import runs_in_parent
+from .host._js_sdk import find_added_package, read_outage
 from .schema import near_miss
 
 if TYPE_CHECKING:
@@ -41,6 +42,7 @@ def start(
     map_size: int | None = None,
     gedis: str | Iterable[str] | Gedis | None = None,
     http: str | Iterable[str] | Http | None = None,
+    migrate_models: bool = True,
     **settings: object,
 ) -> WorkloadManager:
     """Start the workload manager, with every package that is installed or named.
@@ -62,6 +64,7 @@ def start(
             `workloadmanager.server.Gedis` with further options; nowhere by default.
         http: where to serve them over HTTP, as ``127.0.0.1:8900`` or ``https://grid.example:8900``: one address or
             several, or a `workloadmanager.server.Http` with further options; nowhere by default.
+        migrate_models: whether to bring stored objects to a changed model. Otherwise its package does not run.
         settings: the operator's other settings, instead of those in package.toml (``docs/reference/server.md``).
 
     Raises:
@@ -85,6 +88,7 @@ def start(
         phonebook=phonebook,
         directory=directory,
         clock=clock,
+        migrate_models=migrate_models,
     )
 
 
@@ -135,6 +139,8 @@ class Packages:
     def start(self, name: str, path: str | Path | None = None, **options: Any) -> WorkloadManager:  # noqa: ANN401
         """Start the workload manager for a package, or return the one that runs; see `Package.start`."""
         with self._lock:
+            if path is None and not options and not self._running:
+                self._start_in_3bot()
             running = self._running
             if running and not self._was_started_with(path, options):
                 raise Conflict("the workload manager is already running; stop it before a start with other options")
@@ -148,12 +154,29 @@ class Packages:
                 raise Unavailable(f'the package "{name}" does not run ({record.stage}): {record.reason}')
             return handle
 
+    def get_handle(self, name: str) -> WorkloadManager:
+        """Return the workload manager in which a package runs; see `Package.get_handle`."""
+        with self._lock:
+            if self._running is None:
+                reason = read_outage() or "no workload manager runs in this process"
+                raise Unavailable(reason)
+            return self.start(name)
+
     def stop(self) -> None:
         """Stop the workload manager, if it runs."""
         with self._lock:
             if self._handle is not None:
                 self._handle.stop()
                 self._handle = None
+
+    def _start_in_3bot(self) -> None:
+        """Start the workload manager of the 3Bot that this process runs, so that no neighbour gets another store."""
+        if self._handle is not None and runs_in_parent(self._handle):
+            return
+        if added := find_added_package():
+            added.start()
+            if self._running is None:
+                raise Unavailable(read_outage())
 
     def _start_new(self, path: str | Path | None, options: dict[str, Any]) -> WorkloadManager:
         """Start a workload manager. Without arguments, a forked process uses those of its parent."""
@@ -219,7 +242,7 @@ class Package:
         """Start the workload manager with all packages; if it runs already, return its handle.
 
         After a fork, this starts one for the new process. Without arguments, it has the store and the settings of the
-        parent's, but no server.
+        parent's, but no server. In a 3Bot to which the workload manager was added, it has the options of that package.
 
         Arguments:
             path: the folder of the store, or ``:memory:``; a folder of the user's own data by default.
@@ -231,6 +254,15 @@ class Package:
             WorkloadManagerError: whatever `workloadmanager.start` raises.
         """
         return self._packages.start(self._name, path, **options)
+
+    def get_handle(self) -> WorkloadManager:
+        """Return the handle of the workload manager that runs in this process. Unlike `start`, this never starts one.
+
+        Raises:
+            Conflict: this package was added after its start.
+            Unavailable: none runs, or this package does not; the message says why.
+        """
+        return self._packages.get_handle(self._name)
 
     def stop(self) -> None:
         """Stop the workload manager, if it runs, and with it all packages."""

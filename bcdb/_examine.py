@@ -8,9 +8,10 @@ from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
+from ..errors import Conflict
 from ._backup import verify_pages
 from ._clock import stored_clock
-from ._files import DATA_FILE, processes_of
+from ._files import DATA_FILE, is_database, is_folder, locked, processes_of, store_exists
 from ._lmdb import LmdbView
 from ._lmdb_open import known_layout, lock_shared, opened, read_layout
 from ._open import import_postgres
@@ -144,6 +145,20 @@ def examine_database(
         if view is not None:
             fields.update(_examined(view, database.PostgresReader(view), full=full, now=now, progress=progress))
         return DatabaseExamination(**fields)
+
+
+def is_in_use(location: str | Path) -> bool:
+    """Return whether a process has a store open, as a server does."""
+    if is_database(location):
+        with import_postgres().examining(str(location)) as (fields, _):
+            return bool(fields.get("connections"))
+    if not is_folder(location) or not store_exists(location):
+        return False
+    try:
+        with locked(Path(location), exclusive=True, timeout=0):
+            return False
+    except Conflict:
+        return True
 
 
 def _examined(

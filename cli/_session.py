@@ -17,7 +17,7 @@ from ..common.private_files import read_private
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
 from ._connecting import KEY_VARIABLE, Login, try_guessed_role
 from ._files import find_server_configuration, read_logins, write_logins
-from ._lazy import actors, address, bcdb, client, host, launcher, server, signing
+from ._lazy import actors, address, bcdb, client, host, server, signing
 from ._settings import NOT_SETTABLE, read_settings
 from ._text import (
     Column,
@@ -48,8 +48,8 @@ READING = frozenset({"list", "get", "show", "find", "watch", "history", "attenti
 """The verbs that only read, and need no app. They find the user's own store empty until a first command creates it."""
 
 LOOKING = READING | {"check", "stats", "export", "copy", "explain", "metrics", "usage", "forward", "whoami"}
-LOOKING |= {"logs", "ps", "events", "ls", "top", "port"}
-"""The verbs that never create a store or upgrade its layout, after which an earlier version could not open it."""
+LOOKING |= {"logs", "ps", "events", "ls", "top", "port", "password"}
+"""The verbs that change nothing in a store: they neither create it, nor upgrade its layout, nor apply a deadline."""
 
 LOCAL = ("store", "config")
 """The shared options that name a store."""
@@ -165,13 +165,21 @@ class Session(typer.Context):
         settings = self.settings()
         is_reading = self.info_name in READING and not {"backup", "recovery"} & set(self.command_path.split())
         may_be_empty = is_reading and not find_server_configuration()  # beside a server, an empty answer would mislead
+        only_looks = False
         if self.command_path.partition(" ")[2] in FIRST:
             location = self.location()
         elif not any(map(self.given, LOCAL)) and may_be_empty and not bcdb.store_exists(self.location()):
             location = ":memory:"
         else:
-            location = self._keep_layout(self.existing_location())
-        return self.with_resource(launcher.start(path=location, packages=None, **settings))
+            original = self.existing_location()
+            location = self._keep_layout(original)
+            only_looks = self._only_looks and location == original  # a copy gets the rest of its upgrade
+        manager = host.start_host(location, settings, packages=None, start_server=None, only_looks=only_looks)
+        return self.with_resource(manager)
+
+    @property
+    def _only_looks(self) -> bool:
+        return self.info_name in LOOKING or bool(self.params.get("dry_run"))
 
     @cached_property
     def client(self) -> client.Client:
@@ -235,7 +243,7 @@ class Session(typer.Context):
 
     def _keep_layout(self, location: str | Path) -> str | Path:
         """Return where to open a store. A command that only looks gets a copy of one with an earlier layout."""
-        if self.info_name not in LOOKING and not self.params.get("dry_run"):
+        if not self._only_looks:
             return location
         if not (bcdb.is_database(location) or bcdb.find_earlier_layout(location)):
             return location  # without the code for copies, which is slow to load

@@ -10,7 +10,7 @@ from functools import partial
 
 import msgspec
 
-from ...errors import InputError, Overloaded, Unavailable
+from ...errors import Conflict, InputError, Overloaded, Unavailable
 from ...schema import Registry
 from .._store import Store
 from ..tables._reader import Reader
@@ -23,11 +23,16 @@ logger = logging.getLogger(__name__)
 
 _REMOVED = (
     "stored objects of %s have fields that the model no longer has: %s. The next save of an object drops their data. "
-    "If you have renamed a field, put the old one back beside it, and copy its values."
+    "If you have copied those values or do not need them, save each object again, which ends this warning. "
+    "Otherwise put the field back, and copy them first."
 )
 _UNCHECKED = (
     "%s has changed, and the store has no record of its earlier fields; "
     "check that each name of its enumerations has kept its position"
+)
+_IN_USE = (
+    "{} has changed, and another process uses the store with the earlier version; "
+    "restart or stop that process first, or take the change back"
 )
 _DUPLICATES = "the objects %s of %s have the same %s in different spellings; give each a value of its own"
 
@@ -110,20 +115,25 @@ class Migration:
 
 
 @contextmanager
-def migrating_models(store: Store, registry: Registry, urls: tuple[str, ...], *, package: str) -> Iterator[None]:
+def migrating_models(
+    store: Store, registry: Registry, urls: tuple[str, ...], *, package: str, is_allowed: bool = True
+) -> Iterator[None]:
     """Migrate the changed models of a package in one transaction, and take that back if the ``with`` block fails.
 
     Raises:
-        Conflict: a stored object does not fit its model any more. Nothing has changed then.
+        Conflict: a stored object does not fit its model any more, or a model has changed without ``is_allowed``.
+            Nothing has changed then.
     """
     layouts = [Layout(registry, url, package) for url in urls if registry.get(url).has_id]
     with store.read() as reader:
         due = [layout for layout in layouts if _is_due(reader, layout)]
-        has_changed = any(layout.read_version(reader)[0] != layout.version for layout in due)
+        changed = [layout.url for layout in due if layout.read_version(reader)[0] != layout.version]
+    if changed and not is_allowed:
+        raise Conflict(_IN_USE.format(" and ".join(changed)))
     try:
-        migrations = store.write(partial(_migrate, due)) if due else []
+        migrations = store.write(partial(_migrate, due)) if due and is_allowed else []
     except (Overloaded, Unavailable):
-        if has_changed:
+        if changed:
             raise
         migrations = []  # an unchanged model can be read, even if the store refuses changes
     try:

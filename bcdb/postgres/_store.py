@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any, cast
 
 import psycopg
@@ -13,6 +13,7 @@ from .._store import Store
 from ..tables import _keys as keys
 from ..tables._reader import fits
 from ..tables._records import Document, Key, Promise, StoreSize, Vitals, decode
+from ..tables._transaction import Transaction
 from ..tables._view import View
 from ._connections import SCAN_TIMEOUT, Connection, Connections, Row, translated
 from ._layout import LAYOUT, WRITER, find_layout, prepare
@@ -40,6 +41,10 @@ def open_postgres(url: str, waiting: int) -> PostgresStore:
         level = logging.INFO if promise.is_kept else logging.WARNING  # every command of the command line warns
         _log.log(level, "%s", "; ".join(filter(None, (promise.sentence, promise.following))))
     return store
+
+
+class _Discarded(Exception):
+    """Rolls a draft back."""
 
 
 class PostgresStore(Store):
@@ -74,6 +79,13 @@ class PostgresStore(Store):
     def changes_elsewhere(self) -> int:
         statement = f"SELECT coalesce(sum(batch), 0) FROM {WRITER} WHERE id <> %b"
         return int(self._query(statement, (self._committer.id,))[0][0])
+
+    @contextmanager
+    def draft(self) -> Iterator[Transaction]:
+        """Open a transaction that is rolled back. A database searches its own columns, so it has to get the writes."""
+        with suppress(_Discarded), self._writable_view() as view:
+            yield PostgresTransaction(view)
+            raise _Discarded
 
     def clock(self) -> int:
         return int(self._query("SELECT extract(epoch FROM clock_timestamp())", ())[0][0])

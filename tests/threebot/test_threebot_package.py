@@ -46,6 +46,16 @@ def test_one_runs_for_all_packages_until_somebody_stops_it(packages):
     assert not second.running
 
 
+def test_get_handle_returns_the_one_that_runs_and_never_starts_one(packages):
+    with pytest.raises(Unavailable, match="no workload manager runs in this process"):
+        packages.workloadmanager.get_handle()
+    manager = packages.workloadmanager.start(":memory:")
+    assert packages.workloadmanager.get_handle() is manager
+    manager.stop()
+    with pytest.raises(Unavailable):
+        packages.workloadmanager.get_handle()
+
+
 def test_a_package_that_is_added_is_listed_completed_and_started(packages, write_echo):
     """Adding it twice is adding it once; others may be given at the start."""
     folder = write_echo("greeter")

@@ -13,6 +13,7 @@ import pytest
 
 import workloadmanager
 from workloadmanager import signing
+from workloadmanager.bcdb import copy_store, open_store
 
 from .bot import Bot, Refusal, ShellError
 from .installation import install, read_block
@@ -29,6 +30,21 @@ class Actor(BaseActor):
     def find(self, actor: str, number: int) -> dict:
         return j.clients.gedis.get("shop").execute(actor, "reservation_get", number, die=True).result
 """
+EARLY_NEIGHBOUR = {
+    "beside": NEIGHBOUR,
+    "inside": """
+from jumpscale.servers.gedis.baseactor import BaseActor
+from workloadmanager import package
+
+HANDLE = package.workloadmanager.start()
+
+class Actor(BaseActor):
+    def find(self, actor: str, number: int) -> dict:
+        assert package.workloadmanager.get_handle() is HANDLE
+        return {"id": HANDLE.reservation_get(number).id}
+""",
+}
+MANY = 5000  # reservations
 
 
 @pytest.fixture(scope="class")
@@ -37,9 +53,7 @@ def running_bot(request, tmp_path_factory):
     home = tmp_path_factory.mktemp(way)
     install(way, home)
     with workloadmanager.start(home / "grid") as manager:
-        manager.phonebook.add(name="alice", public_key=ALICE.key.public_key)
-        farm = manager.directory.add_farm(name="hillside", farmer_tid=ALICE.tid)
-        manager.directory.add_node(node_id=ALICE.node.node_id, farm_id=farm.id)
+        add_farm(manager)
     with closing(Sandbox(home)) as sandbox, closing(Bot(sandbox, way)) as bot:
         bot.start()
         yield bot
@@ -71,6 +85,37 @@ def opened(request, bot, serve):
     serve()
     bot.add(**request.cls.options)
     return bot
+
+
+def add_farm(manager):
+    manager.phonebook.add(name="alice", public_key=ALICE.key.public_key)
+    farm = manager.directory.add_farm(name="hillside", farmer_tid=ALICE.tid)
+    manager.directory.add_node(node_id=ALICE.node.node_id, farm_id=farm.id)
+
+
+def write_large_store(path):
+    """Write a store whose many reservations are all to be deployed."""
+    with workloadmanager.start(":memory:") as manager, open_store(path) as store:
+        add_farm(manager)
+        for _ in range(MANY):
+            order = manager.reservation_register(write_order())
+            for purpose in ("customer", "provision", "farmer"):
+                sign(manager.call, {"id": order.id, "json": order.json}, purpose)
+        copy_store(manager.store, store)
+
+
+def add_neighbour(bot, name, code):
+    """Add a package with the actor ``orders``."""
+    folder = bot.sandbox.home / "packages" / name  # the 3Bot imports from its parent, which must lack the clone
+    (folder / "actors").mkdir(parents=True)
+    (folder / "package.toml").write_text(f'name = "{name}"\n')
+    (folder / "actors/orders.py").write_text(code)
+    bot.run(f"server.packages.add(path={str(folder)!r})")
+
+
+def find_by_neighbour(bot, name, number):
+    call = f"execute('{name}_orders', 'find', {bot.actor!r}, {number}, die=True)"
+    return bot.run(f"value = j.clients.gedis.get('trial').{call}.result")["id"]
 
 
 def write_order():
@@ -112,7 +157,7 @@ class BothWays:
         serve("--closed")
         bot.run("\n".join(read_block(bot.way, "python")[1:]))
         assert bot.run(f"value = actor.reservation_get({order.id}).error_type.name") == "PERMISSION_ERROR"
-        expect_refusal(bot, "^403")
+        expect_refusal(bot, "^403: .*a 3Bot cannot log in; its owner can admit guests")
         expect_refusal(bot, "^403", "workloads_list", node_id=ALICE.node.node_id)
         expect_refusal(bot, "^403", "workload_deleted", workload_id=f"{order.id}-1")
         expect_refusal(bot, "^403", "reservation_register", reservation=write_order())
@@ -158,13 +203,38 @@ class BothWays:
 
     def test_the_actor_of_another_package_calls_it(self, opened):
         number = register(opened.call_by_http)["id"]
-        shop = opened.sandbox.home / "packages/shop"  # the 3Bot imports from its parent, which must lack the clone
-        (shop / "actors").mkdir(parents=True)
-        (shop / "package.toml").write_text('name = "shop"\n')
-        (shop / "actors/orders.py").write_text(NEIGHBOUR)
-        opened.run(f"server.packages.add(path={str(shop)!r})")
-        call = f"execute('shop_orders', 'find', {opened.actor!r}, {number})"
-        assert opened.run(f"value = j.clients.gedis.get('trial').{call}.result")["id"] == number
+        add_neighbour(opened, "shop", NEIGHBOUR)
+        assert find_by_neighbour(opened, "shop", number) == number
+
+    def test_a_neighbour_that_loads_first_finds_the_same_store_after_a_restart(self, opened):
+        number = register(opened.call_by_http)["id"]
+        add_neighbour(opened, "early", EARLY_NEIGHBOUR[self.way])
+        opened.delete()
+        opened.add(**self.options)
+        opened.stop()
+        opened.start()
+        try:
+            names = opened.run("value = list(server.packages.list_all())")
+            assert names.index("early") < names.index(opened.name)
+            assert find_by_neighbour(opened, "early", number) == number
+            assert number in list_ids(opened.call_by_http)
+        finally:
+            opened.run("server.packages.delete('early')")
+
+    def test_thousands_of_reservations_and_their_workloads_are_listed_in_full(self, bot):
+        store = bot.sandbox.home / "large"
+        write_large_store(store)
+        with ExitStack() as stack:
+            if self.way == "beside":
+                stack.enter_context(bot.sandbox.serving(store))
+                bot.add()
+            else:
+                bot.add(**{**OPEN, "store": str(store)})
+            numbers = range(1, MANY + 1)
+            for call in (bot.call_by_gedis, bot.call_by_http):
+                assert list_ids(call) == list(numbers)
+                workloads = call("workloads_list", node_id=ALICE.node.node_id)["workloads"]
+                assert [each["workload_id"] for each in workloads] == [f"{number}-1" for number in numbers]
 
     def test_reservations_outlive_a_reload_a_restart_and_a_deletion_of_the_package(self, opened):
         number = register(opened.call_by_http)["id"]
@@ -279,12 +349,19 @@ class TestInside(BothWays):
     options = OPEN
 
     def test_code_in_the_3bot_gets_its_handle_which_stops_with_the_package(self, opened):
-        opened.run("import workloadmanager\nhandle = workloadmanager.package.workloadmanager.start()")
+        opened.run("from workloadmanager import package\nhandle = package.workloadmanager.get_handle()")
+        assert opened.run("value = package.workloadmanager.start() is handle")
         number = register(opened.call_by_http)["id"]
         assert opened.run(f"value = handle.reservation_get({number}).id") == number
         opened.run("server.packages.get('workloads').stop()")
         assert not opened.run("value = handle.running")
         expect_refusal(opened, "^500: the workload manager is stopped")
+        with pytest.raises(ShellError, match="the workload manager is stopped"):
+            opened.run("package.workloadmanager.get_handle()")
+
+    def test_a_path_object_is_refused_with_advice(self, bot):
+        with pytest.raises(ShellError, match=r"give a path as str\(path\)"):
+            bot.run(f"import pathlib\nserver.packages.add(path={str(bot.folder)!r}, store=pathlib.Path.home())")
 
     def test_a_new_store_is_made_when_the_package_is_added_also_to_a_stopped_3bot(self, bot):
         bot.stop()

@@ -14,8 +14,10 @@ from typing import Any, get_args, get_type_hints
 import platformdirs
 
 from .... import errors, signing
+from ....bcdb._examine import is_in_use
 from ....common.extras import describe_missing
 from ....errors import InputError, WorkloadManagerError
+from ....host import WorkloadManager
 from ....launcher import j, package
 from ....models import FOLDER
 from ....schema import Property, Registry
@@ -94,14 +96,21 @@ def run(session: Session, code: str, packages: Sequence[str]) -> int:
                 raise Misuse("--packages runs packages here, and not in a server; name its store with --store")
             names["wm"] = session.manager
         elif session.option("store") is not None or session.configuration or session.settings() or packages:
-            store = session.option("store")
-            names["wm"] = package.workloadmanager.start(store, packages=packages, **session.settings())
+            names["wm"] = _start(session, packages)
         if code:
             return _run(code, names, "<command>", show_last=True)
         if not sys.stdin.isatty():
             return _run(sys.stdin.read(), names, "<stdin>", show_last=False)
         _open_prompt(names)
         return 0
+
+
+def _start(session: Session, packages: Sequence[str]) -> WorkloadManager:
+    """Start a workload manager. It migrates no model while a server may be using the earlier version."""
+    folders = [*packages, *(session.configuration.packages if session.configuration else ())]
+    is_alone = not is_in_use(session.location())
+    store = session.option("store")
+    return package.workloadmanager.start(store, packages=folders, migrate_models=is_alone, **session.settings())
 
 
 def _run(code: str, names: dict[str, Any], source: str, *, show_last: bool) -> int:

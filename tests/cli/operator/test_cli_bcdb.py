@@ -3,9 +3,11 @@
 import lzma
 import re
 import subprocess
+import time
 
 import lmdb
 import pytest
+from support.world import Clock, World
 
 import workloadmanager
 from workloadmanager.bcdb import LAYOUT, open_store
@@ -153,6 +155,42 @@ def test_commands_that_only_look_read_a_backup_and_leave_it_whole(cli):
         assert cli(*line.split(), "--store", "saved").status == 0, line
     assert cli("bcdb", "copy", "saved", "other").status == 0
     assert cli("bcdb", "restore", "saved", "--store", "new").status == 0
+
+
+LOOKS = (
+    "reservation get 1",
+    "reservation history 1",
+    "reservation watch 1 --timeout 1s",
+    "reservation delete 1 --dry-run",
+    "workload list",
+    "node list",
+    "node find",
+    "farm list",
+    "farm earnings 1",
+    "balance list",
+    "user list",
+    "attention",
+    "metrics",
+    "doctor",
+    "recovery show",
+    "bcdb check",
+    "ls --key alice",
+    "backup list 1 --key alice",
+    "backup password 1 --key alice",
+)
+
+
+@pytest.mark.usefixtures("keys")
+@pytest.mark.parametrize("kind", ["folder", pytest.param("database", marks=pytest.mark.process)])
+def test_a_look_at_a_spare_copy_shows_a_deadline_as_passed_and_the_next_copy_works(cli, request, kind):
+    spare = "spare" if kind == "folder" else request.getfixturevalue("new_database")()
+    with World(path="store", clock=Clock(int(time.time()) - 7 * 86400)) as world:
+        world.bring("create")
+    assert cli("bcdb", "copy", "store", spare).status == 0
+    assert cli("reservation", "list", "--state", "invalid", "--store", spare, "--json").document["reservations"]
+    for line in LOOKS:
+        assert "only looks" not in cli(*line.split(), "--store", spare).err, line
+    assert cli("bcdb", "copy", "store", spare, "--json").document["changed"] == 0
 
 
 def test_what_is_there_is_never_written_over(cli, deployed):

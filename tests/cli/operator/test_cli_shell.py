@@ -10,6 +10,7 @@ from prompt_toolkit.document import Document
 from prompt_toolkit.input import create_pipe_input
 from prompt_toolkit.output.vt100 import Vt100_Output
 
+import workloadmanager
 from workloadmanager.cli._text import describe, describe_mapping, plain
 from workloadmanager.cli.commands.operator._shell import (
     history_file,
@@ -19,6 +20,8 @@ from workloadmanager.cli.commands.operator._shell import (
 from workloadmanager.common.words import duration
 from workloadmanager.schema import NOT_SET
 from workloadmanager.threebot import package
+
+from ..conftest import serving
 
 START = 'wm = package.workloadmanager.start(":memory:")\n'
 
@@ -233,6 +236,25 @@ def test_the_shell_shows_the_objects_of_a_package(cli, tmp_path):
     shell = ("shell", "--store", str(tmp_path / "store"), "--packages", folder, "-c")
     assert cli(*shell, "wm.shop_add_item(name='tea')").status == 0
     assert cli(*shell, "wm.model('tfgrid.shop.item.1').find()").out.split()[:4] == ["item", "1", "name", "tea"]
+
+
+def test_the_shell_migrates_no_model_under_a_server_and_does_once_that_has_stopped(cli, tmp_path):
+    assert cli("package", "new", "shop", "--folder", "shop").status == 0
+    model = tmp_path / "shop/models/item.toml"
+    shell = ("shell", "--store", "store", "--packages", "shop", "-c", "wm.model('tfgrid.shop.item.1').count()")
+    with serving(tmp_path, "--packages", "shop") as server, workloadmanager.connect(server.address) as client:
+        client.call("tfgrid.shop.shop_add_item", name="tea")
+        assert cli(*shell).out == "1\n"
+        model.write_text(model.read_text() + '"colour**" = "(S)"\n')
+        assert "another process uses the store with the earlier version" in cli(*shell).err
+        client.call("tfgrid.shop.shop_add_item", name="milk")
+    assert cli(*shell).out == "2\n"
+
+
+def test_the_shell_runs_the_packages_of_a_configuration(cli, tmp_path):
+    assert cli("package", "new", "shop", "--folder", "shop").status == 0
+    (tmp_path / "serve.toml").write_text('store = "store"\n[packages]\nfolders = ["shop"]\n')
+    assert cli("shell", "--config", "serve.toml", "-c", "wm.shop_add_item(name='tea').name").out == "'tea'\n"
 
 
 def test_the_shell_cannot_add_a_package_to_a_server(cli):
