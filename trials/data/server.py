@@ -33,7 +33,7 @@ class Operator:
         with self._grid.manager_away() as store:
             shutil.rmtree(store)
             if self.keeps_ids:
-                shutil.copytree(backup, store)
+                shutil.copytree(backup, store, ignore=shutil.ignore_patterns("backup.json"))
             else:
                 assert main(["bcdb", "restore", str(backup), "--store", str(store)]) == 0
         shutil.rmtree(backup)

@@ -7,6 +7,7 @@ import fcntl
 import os
 import time
 from contextlib import ExitStack, closing, contextmanager
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
@@ -93,6 +94,10 @@ def add_farm(manager):
     manager.directory.add_node(node_id=ALICE.node.node_id, farm_id=farm.id)
 
 
+def call_handle(manager, name, **arguments):
+    return getattr(manager, name)(**arguments)
+
+
 def write_large_store(path):
     """Write a store whose many reservations are all to be deployed."""
     with workloadmanager.start(":memory:") as manager, open_store(path) as store:
@@ -100,7 +105,7 @@ def write_large_store(path):
         for _ in range(MANY):
             order = manager.reservation_register(write_order())
             for purpose in ("customer", "provision", "farmer"):
-                sign(manager.call, {"id": order.id, "json": order.json}, purpose)
+                sign(partial(call_handle, manager), {"id": order.id, "json": order.json}, purpose)
         copy_store(manager.store, store)
 
 
