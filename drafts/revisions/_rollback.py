@@ -4,10 +4,10 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from copy import deepcopy
 from dataclasses import replace
 from itertools import count
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from ...errors import Conflict, InputError
-from ...models.fields import ContainerFields, WrittenData
+from ...models.fields import ContainerFields, OptionFields, WrittenData
 from ...models.manager import Manager
 from ...models.replies import Revision
 from ...rules import list_known_folders, parse_gwid
@@ -27,6 +27,8 @@ from ._propose import NOT_OWN, Change, ids_to_delete, propose
 from ._running import add_running, pin_image
 from ._sites import sites_after
 from ._stopping import stays_stopped
+
+T = TypeVar("T")
 
 
 class RollbackTarget(NamedTuple):
@@ -168,10 +170,12 @@ def _bring_back_services(
     free_ids = count(present.last_id + 1)
     workloads = present.reply.status.workloads
     running_digests = {parse_gwid(workload.workload_id).workload_id: workload.image_digest for workload in workloads}
+    ids = {number: _choose_workload_id(each, current_services, free_ids) for number, each in earlier.services.items()}
+    leaving_ids = current_services.keys() - ids.values()
     for earlier_id, service in deepcopy(earlier.services).items():
         fields = service.fields
         _check_mounts(present, earlier, fields)
-        fields["workload_id"] = _choose_workload_id(service, current_services, free_ids)
+        fields["workload_id"] = ids[earlier_id]
         current_service = current_services.get(service.id)
         if current_service:
             fields["network_connection"] = current_service.fields["network_connection"]
@@ -185,7 +189,7 @@ def _bring_back_services(
         if running := present.running.get(service.id, current_services.get(service.id)):
             keep_filled_volumes(service, running)
         _keep_current_state(present, service)
-        _keep_current_reach(present, service)
+        _keep_current_reach(present, service, leaving_ids)
         yield service
 
 
@@ -216,16 +220,31 @@ def _keep_current_state(present: RevisionBase, service: ContainerEntry) -> None:
         service.options["pull"] = pull
 
 
-def _keep_current_reach(present: RevisionBase, service: ContainerEntry) -> None:
-    """Give an earlier service today's public ports and networks. In those that it had, it answers as it did then."""
-    running = present.running.get(service.id)
-    today = running.options if running else present.current.get_options(service.id)
+def _keep_current_reach(present: RevisionBase, service: ContainerEntry, leaving_ids: Collection[int]) -> None:
+    """Give an earlier service today's public ports and networks. In those that it had, it answers as it did then.
+
+    It also gets back its own from the services that the rollback removes, as it does after it was renamed.
+    """
+    today = _get_options_of_today(present, service.id)
+    leaving = [_get_options_of_today(present, number) for number in leaving_ids]
+    left_ports = {port for options in leaving for port in options.get("ports", {})}
+    left_networks = {name for options in leaving for name in options.get("shared_networks", {})}
     earlier_ports = service.options.pop("ports", {})
     earlier_names = service.options.pop("shared_networks", {})
-    if ports := today.get("ports"):
-        service.options["ports"] = {public: earlier_ports.get(public, target) for public, target in ports.items()}
-    if networks := today.get("shared_networks"):
-        service.options["shared_networks"] = {name: earlier_names.get(name, names) for name, names in networks.items()}
+    if ports := _merge_reach(earlier_ports, today.get("ports", {}), left_ports):
+        service.options["ports"] = ports
+    if networks := _merge_reach(earlier_names, today.get("shared_networks", {}), left_networks):
+        service.options["shared_networks"] = networks
+
+
+def _get_options_of_today(present: RevisionBase, workload_id: int) -> OptionFields:
+    running = present.running.get(workload_id)
+    return running.options if running else present.current.get_options(workload_id)
+
+
+def _merge_reach(earlier: Mapping[str, T], today: Mapping[str, T], left: Collection[str]) -> dict[str, T]:
+    """Return today's entries, and those earlier ones that others have left, with their earlier values."""
+    return dict(today) | {name: value for name, value in earlier.items() if name in today or name in left}
 
 
 def _list_reach(services: Iterable[ContainerEntry]) -> set[str]:
