@@ -42,6 +42,18 @@ class Reach:
         """Give a version what it asks for, or raise why not. What a rollback needs is kept for it until `settle`."""
         self._update(task, self._find_network(task), can_go_back=bool(task.trial and task.trial.can_go_back))
 
+    def lend_networks(self, task: Task) -> None:
+        """Connect a container that runs a command in place of its program. It gets no ports."""
+        container = task.workload
+        if not container.options.shared_networks:
+            return
+        netns = self._check_network(task)
+        with self._lock:
+            self._members.check(container, netns)
+            self._members.join(container, netns)
+            self._connect_members(container.customer)
+        self._spread_names(task)
+
     def withdraw(self, task: Task) -> None:
         """Free the ports of a container that has ended, and cut it off. Only a deletion frees its names."""
         self._update(task, None, can_go_back=False)
@@ -61,10 +73,15 @@ class Reach:
         write_hosts(container, unseal_options(container.options, self._unseal, container.spec), container.root_disk)
 
     def _find_network(self, task: Task) -> Namespace | None:
-        """Return the first network of a container, or None if it asks for nothing. The server's checks do not count."""
+        """Return the first network of a container, or None if it asks for nothing."""
         options = task.workload.options
         if options.stopped or not (options.ports or options.shared_networks):
             return None
+        return self._check_network(task)
+
+    def _check_network(self, task: Task) -> Namespace:
+        """Return the first network of a container, if what it asks for is valid. The server's checks do not count."""
+        options = task.workload.options
         InputError.raise_if_any(check_ports(options.ports, "ports"))
         InputError.raise_if_any(check_shared_networks(options.shared_networks, "shared_networks"))
         netns = next(iter(self._dependencies.networks(task)), None)

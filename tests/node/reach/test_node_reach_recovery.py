@@ -82,6 +82,22 @@ def test_a_restore_keeps_both_a_copy_gets_neither_and_a_move_keeps_its_networks(
     assert (visit(here, new), ask(here, "wiki/wiki", "db")) == ("wiki", "db")
 
 
+def test_run_reaches_a_shared_network_before_the_first_start_and_after_a_stop(grid):
+    here = grid(0)
+    node = add_own_node(here).start_agent()
+    prepare_laptop(here)
+    here.type_as_alice(f"up db.yaml --yes --join backend --node {node.node_id}")
+    here.type_as_alice("up wiki.yaml --yes --join backend --open wiki --no-start")
+    command = "run wiki/wiki -- timeout 10 wget -qO- http://db"
+    assert "db" in here.type_as_alice(command).split()
+    here.type_as_alice("start wiki --yes")
+    here.type_as_alice("stop wiki --yes")
+    assert "db" in here.type_as_alice(command).split()
+    members = node.path(node.folder / "shared-networks.json")
+    until(lambda: '"networks":[]' in members.read_text(), "the end of its membership")
+    assert visit(here, node) == ""
+
+
 def test_apps_of_0_20_whose_files_name_ports_and_networks_are_unchanged_until_she_gives_the_flags(grid, tmp_path):
     here = grid(0)
     node = add_own_node(here)
