@@ -10,7 +10,7 @@ firewall has accepted for the machine itself goes in. So the owner's limits and 
 """
 
 import socket
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import IPv4Address, IPv4Network
 from string import Template
 from typing import NamedTuple, Self
@@ -68,6 +68,11 @@ _NAMESPACE_CHAIN = Template(f"""
     dnat ip to {_PORT} map $targets
   }}
 """)
+_HAIRPIN_CHAIN = Template(f"""
+  chain hairpin {{ type nat hook prerouting priority dstnat;
+    iifname != "out" ip daddr $routers {_PORT} $ports dnat ip to $own
+  }}
+""")
 
 
 class Port(NamedTuple):
@@ -79,6 +84,9 @@ class Port(NamedTuple):
         """Read a text such as ``222/tcp``."""
         number, _, protocol = text.partition("/")
         return cls(protocol, int(number))
+
+    def __str__(self) -> str:
+        return f"{self.number}/{self.protocol}"
 
     @property
     def element(self) -> str:
@@ -129,11 +137,16 @@ class Forwarding:
         elements = [f"{port.element} : {target.address} . {target.port}" for port, target in own.items()]
         return _NAMESPACE_CHAIN.substitute(targets=nft_list(elements)) if elements else ""
 
+    def format_hairpin_chain(self, netns_name: str, routers: Sequence[str]) -> str:
+        """Return the chain that keeps a network's visits at a router's addresses on this machine."""
+        ports = self._list_ports_for(netns_name)
+        if not (ports and routers):
+            return ""
+        return _HAIRPIN_CHAIN.substitute(routers=nft_list(routers), ports=_format_ports(ports), own=self.lan.own[0])
+
     def format_visits(self, netns_name: str = "") -> str:
         """Return the rule that lets the owner's containers visit the ports: for a network, or else for the host."""
-        ports = list(self.targets)
-        if netns_name:
-            ports = [port for port in ports if have_same_customer(netns_name, self.targets[port].netns_name)]
+        ports = self._list_ports_for(netns_name) if netns_name else list(self.targets)
         return f"ip daddr {nft_list(self.lan.own)} {_PORT} {_format_ports(ports)} accept" if ports else ""
 
     def sync_loop(self) -> None:
@@ -150,6 +163,10 @@ class Forwarding:
         commands += [f"address add {choose_address(self._pool, LOOP_EXIT)}/32 dev {LOOP_EXIT}"]  # rp_filter needs one
         commands += [f"route add {choose_address(self._pool, LOOP_ENTRY)} dev {LOOP_ENTRY}"]
         ip_batch(commands)
+
+    def _list_ports_for(self, netns_name: str) -> list[Port]:
+        """Return the ports that the containers of a network may visit."""
+        return [port for port, target in self.targets.items() if have_same_customer(netns_name, target.netns_name)]
 
     @property
     def _pool(self) -> IPv4Network:

@@ -1,6 +1,7 @@
 """To ufw, firewalld, fail2ban and Docker, an open port is a port of the machine."""
 
 import subprocess
+from functools import partial
 
 import pytest
 from support.machines.firewalls import start_firewall
@@ -74,6 +75,18 @@ def test_without_her_consent_a_blocked_port_stays_closed_and_she_is_told(grid):
     until(lambda: list_warnings(home) == ["node_firewall"], "the warning")
     assert home.visit(222) == ""
     assert "7000-7499" in node.run(*node.program, "node", "doctor", "--data-dir", node.folder, "--json", check=False)
+
+
+def test_her_apps_reach_a_port_at_the_address_of_a_router_without_hairpin_and_those_of_a_friend_do_not(grid):
+    here = grid(0)
+    router = "203.0.113.77"  # nothing has this address, so only the node itself can send a visit back
+    home = Home(here, public_around(here).add_gateway("--address", router))
+    friend = home.order(here.world.bob, web={})
+    other = home.order(web={})
+    app = home.run(git={"ports": {"222/tcp": 80}})
+    for visitor in (app, other.wait()):
+        assert until(partial(visitor.visit, f"{router}:222"), "the visit").startswith("git ")
+    assert friend.wait().visit(f"{router}:222") == ""
 
 
 def test_ports_and_networks_work_beside_a_gateway_and_the_published_ports_of_docker(grid):
