@@ -127,6 +127,7 @@ def _describe_network(network: str, services: Sequence[Member], neighbours: Sequ
         yield f"In the network {network}, it meets {_name_apps(near)}."
     if far:
         yield f"Warning: in the network {network}, it does not meet {_name_apps(far)}, as only apps of one node do."
+    yield from _warn_of_short_names(network, neighbours)
     if not (near or far):
         others = ", ".join(_list_networks(neighbours))
         hint = f" Your other apps are in {others}." if others else ""
@@ -139,6 +140,15 @@ def _describe_network(network: str, services: Sequence[Member], neighbours: Sequ
             rule = "Each reaches its own service by it, and further apps reach the one that joined first"
         rivals = _name_apps(_select_named(network, name, near))
         yield f"Warning: in the network {network}, {name} is also a name in {rivals}. {rule}."
+
+
+def _warn_of_short_names(network: str, neighbours: Sequence[Member]) -> Iterator[str]:
+    """Yield a warning if Compose would call a network of another app so, and that app has joined it by its key."""
+    joined = {(member.project, name) for member in neighbours for name in member.options.shared_networks}
+    for project, name in sorted(joined):
+        if f"{project}_{name}".lower() == network and (project, network) not in joined:
+            advice = f"Run its up again with --join {name} --join {network}."
+            yield f"Warning: {project} is in the network {name}, and not in {network}. {advice}"
 
 
 def _describe_losses(before: Sequence[Member], after: Sequence[Member], neighbours: Sequence[Member]) -> Iterator[str]:

@@ -6,7 +6,7 @@ import base64
 import os
 import re
 import socket
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import chain, count
 from pathlib import Path
 from shlex import quote
@@ -23,7 +23,7 @@ from ._sites import say_urls
 
 if TYPE_CHECKING:
     from ...models.documents import Data
-    from ...models.replies import ReservationWithStatus
+    from ...models.replies import ReservationWithStatus, StatusWorkload
 
 SUFFIX = ".conf"
 MAX_INTERFACE_LENGTH = 15
@@ -122,11 +122,12 @@ def say_how_to_reach(session: Session, reply: ReservationWithStatus) -> None:
         return f"{address} ({names[address]})" if address in names else address
 
     inside = list(map(add_name, inner))
-    outside = list(map(add_name, outer))
+    opened = list(_iter_open_addresses(session, workloads))
+    outside = [*map(add_name, outer), *opened]
     if outside:
         session.show(printable(f"It answers everybody at {', '.join(outside)}"))
-    if reply.status.private and any(site.status == "ok" for site in reply.status.sites):
-        inside = []  # its public name is all that she needs, and ps has the rest
+    if reply.status.private and (opened or any(site.status == "ok" for site in reply.status.sites)):
+        inside = []  # its public name or port is all that she needs, and ps has the rest
     if inside and not client.is_connected(data):
         where = "in its network, at"
         if hint := connect_hint(session, data):
@@ -134,3 +135,14 @@ def say_how_to_reach(session: Session, reply: ReservationWithStatus) -> None:
     if inside:
         session.show(printable(f"It answers {where} {', '.join(inside)}"))
     say_urls(session, reply)
+
+
+def _iter_open_addresses(session: Session, workloads: Sequence[StatusWorkload]) -> Iterator[str]:
+    """Yield the open ports of the services that run, as ``grid.example:222 (git)``."""
+    from ...rules.status._reach import list_open_addresses  # slow to load
+
+    for workload in workloads:
+        if workload.open_ports and workload.status == "ok" and not (workload.stopped or workload.done):
+            node = session.manager.directory.get_node(workload.node_id, proofs=False)
+            for address in list_open_addresses(workload.open_ports, node.address):
+                yield f"{address} ({workload.name or workload.workload_id})"

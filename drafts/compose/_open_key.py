@@ -15,7 +15,7 @@ from ._reader import Reader
 from ._tree import Part
 
 _RANGE = re.compile("([0-9]{1,5})(?:-([0-9]{1,5}))?")
-_ALL_ADDRESSES = ("", "0.0.0.0")  # noqa: S104 - as a file names them
+_ALL_ADDRESSES = ("", "0.0.0.0", "::", "[::]")  # noqa: S104 - as a file names them
 _MAX_LISTED = 8
 
 
@@ -169,7 +169,8 @@ def _keep_open(reader: Reader, service: Service, lines: Sequence[_Line]) -> None
     offered = [(line, _find_kept_ports(reader, service, line) or line.ports) for line in lines]
     written = {public for _, ports in offered for public in ports}
     orphans = _name_targets({public: target for public, target in deployed.items() if public not in written})
-    ways = Counter(target for _, ports in offered for target in _name_targets(ports))
+    distinct = {tuple(ports.items()) for _, ports in offered}  # a line for IPv6 often repeats that for IPv4
+    ways = Counter(target for ports in distinct for target in _name_targets(dict(ports)))
     for line, ports in offered:
         is_only_successor = any(ways[target] == 1 for target in _name_targets(ports) & orphans)
         if is_only_successor or ports.keys() & deployed.keys():

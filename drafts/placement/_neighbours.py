@@ -25,13 +25,14 @@ class Member(NamedTuple):
     options: WorkloadOptions
     app: str = ""  # as messages call it
     has_failed: bool = False
+    project: str = ""  # the name of its app alone
 
 
 def list_members(reservation: Reservation, status: Status) -> list[Member]:
     """Return the services of an app that have open ports or shared networks, as they run."""
     label = AppLabel.make(reservation, status).with_name
     return [
-        Member(workload.node_id, read_reach(workload), label, has_failed=workload.phase == "error")
+        Member(workload.node_id, read_reach(workload), label, has_failed=workload.phase == "error", project=status.name)
         for workload in status.workloads
         if (workload.open_ports or workload.shared_networks) and not workload.ended and workload.status != "lost"
     ]

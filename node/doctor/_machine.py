@@ -16,6 +16,7 @@ from tempfile import mkdtemp
 from packaging.version import Version
 
 from ...host import Check, State
+from ..firewalls._listeners import find_rivals
 from ..firewalls._openings import Needs, UnknownRule, describe_blockages, find_possible_blockages
 from ..gateway._caddy import PORTS, read_setup
 from ..reach._ports import read_open_ports
@@ -87,12 +88,19 @@ def examine(
         if gateway := read_setup(folder / "gateway"):
             needs = Needs((*PORTS, *needs.tcp_ports), web_address=gateway.options.listen)
         yield check_firewall(needs._replace(open_ports=read_open_ports(folder)).omit_taken_ports())
+        yield from _check_open_ports(folder)
         yield from [check_port(ssh_port)] if ssh_port else ()
     yield from _users(system)
     yield from _folder(folder)
     yield _space(folder)
     yield from _file_system(folder)
     yield _clock(system)
+
+
+def _check_open_ports(folder: Path) -> Iterator[Check]:
+    for port, program in find_rivals(read_open_ports(folder)).items():
+        problem = f"{program or 'another program'} listens at {port}, and gets the visitors of the app that opens it"
+        yield Check("open ports", WARNING, problem, "stop that program, or open another port")
 
 
 def is_disk_full(folder: Path) -> bool:

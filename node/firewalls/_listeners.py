@@ -1,7 +1,10 @@
 """Finds the ports at which other programs listen, as an opening would expose those."""
 
 import re
+import time
+from collections.abc import Iterable
 from contextlib import suppress
+from functools import lru_cache
 from pathlib import Path
 
 from ...address import DEFAULT_PORT
@@ -12,6 +15,7 @@ from ..system._process import run
 
 _SERVER_ARGUMENTS = {b"serve", b"/etc/workloadmanager/serve.toml"}  # as in its unit
 _LOOPBACK = ("127.", "[::1]", "[::ffff:127.")
+_MAX_AGE = 10  # seconds for which all containers share one look at the listeners
 ALL_ADDRESSES = ("", "*", "0.0.0.0")  # noqa: S104 - nothing listens here
 
 
@@ -43,6 +47,20 @@ def find_listeners(*, with_names: bool = False) -> dict[Port, str]:
         if not address.startswith(_LOOPBACK):
             found[Port(protocol, int(address.rpartition(":")[2]))] = program[1] if program else ""
     return found
+
+
+def find_rivals(ports: Iterable[Port]) -> dict[Port, str]:
+    """Return the program that listens at each of some open ports, and thereby gets its visitors."""
+    period = int(time.monotonic() // _MAX_AGE)
+    wanted = set(ports)
+    if wanted.isdisjoint(_find_recent_listeners(period, with_names=False)):
+        return {}
+    return {port: name for port, name in _find_recent_listeners(period, with_names=True).items() if port in wanted}
+
+
+@lru_cache(maxsize=2)
+def _find_recent_listeners(_period: int, *, with_names: bool) -> dict[Port, str]:
+    return find_listeners(with_names=with_names)
 
 
 def _list_own_users() -> set[tuple[int, int]]:

@@ -11,7 +11,7 @@ from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._partial_ends import has_only_gateways_left
 from ..reservation._quorum import quorum
-from ..reservation._reports import full_volumes, list_ending_certificates, reverted
+from ..reservation._reports import full_volumes, list_ending_certificates, list_taken_ports, reverted
 from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ._backing_up import compute_overdue_time, describe_long_pause, is_repository_damaged
 from ._renewing import is_renewal_planned
@@ -71,6 +71,8 @@ def tasks_of(
             tasks.append(Task(customer, "upload", until=0, urgent_from=0))
         if full_volumes(case):
             tasks.append(Task(customer, "free_space", until=0, urgent_from=0))
+        if list_taken_ports(case):
+            tasks.append(Task(customer, "free_port", until=0, urgent_from=0))
         if ends := list_ending_certificates(case):
             tasks.append(Task(customer, "check_certificate", until=min(ends.values()), urgent_from=0))
         tasks += _list_signing_tasks(case)

@@ -13,7 +13,14 @@ from ..reservation._case import Case, is_deletion
 from ..reservation._enums import NextAction
 from ..reservation._formats import Gwid, format_gwid, read_gwid, read_local_id
 from ..reservation._options import FileConflict
-from ..reservation._reports import full_volumes, is_in_pool, list_ending_certificates, list_tls_sites, report_of
+from ..reservation._reports import (
+    full_volumes,
+    is_in_pool,
+    list_ending_certificates,
+    list_taken_ports,
+    list_tls_sites,
+    report_of,
+)
 from ..status._backups import build_backup_status
 from ._known import iter_foreign_mounts, list_foreign_members
 
@@ -83,6 +90,7 @@ def warnings_of(
         advice = "the gateway does that, so publish a port with plain HTTP, or turn TLS off in the app"
         warnings.append(f"visitors of {site.name} get an error, as its port {site.port} speaks TLS; {advice}")
     warnings += warn_of_certificates(case, wording.time)
+    warnings += warn_of_taken_ports(case, wording)
     for answer in case.terms.declined:
         reason = f" ({answer.reason})" if answer.reason else ""
         warnings.append(f"{wording.person(answer.tid)} declined the extension{reason}")
@@ -119,6 +127,14 @@ def warn_of_certificates(case: Case, word_time: Callable[[int], str]) -> Iterato
     for name, end in list_ending_certificates(case).items():
         advice = "check its DNS records; on its gateway, node doctor prints the reason"
         yield f"the certificate of {name} was not renewed, and ends at {word_time(end)}; {advice}"
+
+
+def warn_of_taken_ports(case: Case, wording: Wording = _PROTOCOL) -> Iterator[str]:
+    """Yield a warning for each open port at which another program listens by now."""
+    for workload_id, port, program in list_taken_ports(case):
+        rival = f"the program {printable(brief(program, 40))}" if program else "another program"
+        who = f"{wording.noun('container')} {wording.label(case, workload_id)}"
+        yield f"{who} has lost its port {port}, as {rival} listens there; stop that program, or open another port"
 
 
 def _warn_of_full_pools(nodes: Iterable[Availability], wording: Wording) -> Iterator[str]:

@@ -70,7 +70,7 @@ _START_DELAY = 600  # seconds after a start of the server in which nodes can pol
 _ANSWERS = ("sign_extend", "sign_extend_paid")
 
 _WITHOUT_REFUND = (RUNS, NOT_RENEWED, *FARMER_NEWS, *REVISION_NEWS, *INCIDENT_NEWS)  # kinds of news
-_APP_FAILURES = ("look", "upload", "free_space", "check_backups", "check_certificate", "allow_pause")
+_APP_FAILURES = ("look", "upload", "free_space", "free_port", "check_backups", "check_certificate", "allow_pause")
 _CATEGORY_OF = {"end": "ends"} | dict.fromkeys((*_APP_FAILURES, OFFLINE, OUTAGE, *NODE_WARNINGS), "fails")
 """The category of each task in a user's preferences; the default is ``waits``."""
 

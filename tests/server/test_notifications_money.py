@@ -229,6 +229,15 @@ def test_a_customer_hears_once_that_her_node_is_offline_but_not_of_a_short_outag
     assert notify() == []
 
 
+def test_a_customer_hears_once_that_another_program_has_taken_her_port(grid, notify):
+    grid.subscribe(grid.alice, about=["fails"])
+    grid.bring("deploy", grid.every_kind())
+    grid.report("1-2", grid.north, data_json='{"taken_ports": [["222/tcp", "sshd"]]}')
+    (text,) = notify()
+    assert "has lost its port 222/tcp, as the program sshd listens there; stop that program" in text
+    assert notify() == []
+
+
 def test_a_customer_hears_once_that_her_volume_is_nearly_full(grid, notify):
     grid.subscribe(grid.alice, about=["fails"])
     grid.bring("deploy", disks(grid, {grid.north: 1}))

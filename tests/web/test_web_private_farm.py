@@ -112,6 +112,16 @@ def test_in_a_pool_a_limit_beside_a_pasted_file_counts_and_no_other_is_shown(vis
     assert list_limits(visit("/order", fields | {"do": "review"})) == [(0, 512)]
 
 
+@pytest.mark.usefixtures("_pool")
+def test_in_a_pool_the_page_shows_no_cores_for_a_service_without_that_limit(new_world, visit):
+    file = "services: {web: {image: 'nginx:1'}, db: {image: 'postgres:17', cpus: 2}}"
+    review = visit("/order", {"compose": "yes", "file": file, "name": "blog", "do": "review"})
+    new_world.register_signed(json.loads(find_value(review, "json")), new_world.frank)
+    page = visit("/reservations/1")
+    assert "web nginx:1" in page
+    assert "db 2 cores postgres:17" in page
+
+
 def test_her_pages_show_what_her_app_uses_and_speak_of_its_end_only_in_its_last_year(new_world, visit):
     used = [{"reservation_id": 1, "name": "blog", "memory": 300, "disk": 2048}]
     pool = {"cores": 2, "memory": 2048, "used_memory": 300, "disk": 9000, "used_disk": 2048, "apps": used}

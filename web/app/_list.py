@@ -4,9 +4,12 @@ from itertools import islice
 
 from ... import apps
 from ...actors.balances._book import iter_balances
+from ...actors.transactions._status import read_running_options
 from ...bcdb import Filter
 from ...models.replies import Balance
-from ...rules import SIGNING, Case, NextAction, build_backup_status, describe_last_backup, ends_soon
+from ...rules import SIGNING, Case, NextAction, build_backup_status, describe_last_backup, ends_soon, statuses_of
+from ...rules.reservation._reports import reverted
+from ...rules.status._reach import list_open_addresses
 from ..page._labels import title_of
 from ..page._namesakes import describe_twin
 from ..page._pools import describe_usage
@@ -76,9 +79,19 @@ def _row(page: PageRequest, case: Case) -> PageData:
         "more": max(len(names) - _MAX_ADDRESSES, 0),
         "answers": state.word in (RUNNING, CHANGING),
         "has_services": has_services,
+        "open_ports": _describe_open_ports(page, case) if runs else "",
         "ends": case.ends if runs and not case.terms.suspended and page.shows_end(case) else 0,
         "usage": describe_usage(page, case) if runs else "",
         "last_backup": describe_last_backup(backup, page.now) if runs and has_services else "",
         "is_backup_wrong": backup.overdue or bool(backup.failure),
         "ends_soon": runs and ending.begins <= page.deadline_time,
     }
+
+
+def _describe_open_ports(page: PageRequest, case: Case) -> str:
+    """Return the open ports of an app, as ``port 222, port 53/udp``."""
+    if not any(options.ports for options in case.options) and not reverted(case):
+        return ""
+    running = read_running_options(page.site.context, case, statuses_of(case))
+    ports = {public: target for options in running.values() for public, target in options.ports.items()}
+    return ", ".join(list_open_addresses(ports, ""))

@@ -91,7 +91,8 @@ class Item(NamedTuple):
             return f"{ref.zdb.size:,} GiB"
         capacity = ref.container.capacity
         cpu = rules.cores_of(ref.options.millicores if ref.options else 0) or capacity.cpu
-        cores = count(cpu, "core") if 0 < cpu < NOT_SET else ""
+        has_no_limit = self.is_pooled and not 0 < capacity.cpu < NOT_SET
+        cores = count(cpu, "core") if 0 < cpu < NOT_SET and not has_no_limit else ""
         memory = _memory(capacity.memory) if 0 < capacity.memory < NOT_SET else ""
         return ", ".join(filter(None, (cores, memory)))
 
@@ -101,9 +102,10 @@ def _memory(mebibytes: int) -> str:
 
 
 def _list_awaited_pools(page: PageRequest, case: Case) -> set[str]:
-    """Return the nodes with a pool that have yet to make a volume of a reservation."""
+    """Return the nodes with a pool that have yet to make a volume or a container of a reservation."""
     awaited = [placement for placement, result in case.reports() if result is None]
-    node_ids = {placement.node_id for placement in awaited if placement.kind == WorkloadKind.volume}
+    kinds = (WorkloadKind.volume, WorkloadKind.container)
+    node_ids = {placement.node_id for placement in awaited if placement.kind in kinds}
     return select_pools(page, node_ids)
 
 

@@ -86,6 +86,8 @@ def print_port(
     document = {"urls": urls, "open_ports": opened} if opened else {"urls": urls}
     addresses = [f"0.0.0.0:{public.removesuffix('/tcp')}" for public in opened]
     session.result(document, "\n".join(map(printable, [*urls, *addresses])))
+    if opened and not session.as_json:
+        complain("an open port answers at each IPv4 address of the server, but not at localhost")
 
 
 @command("version", "", "--short", shared=("as_json",))

@@ -34,6 +34,7 @@ DOES = {
     "check_certificate": "find why a certificate is not renewed",
     "allow_pause": "allow backups a longer pause",
     "free_space": "enlarge a volume that is nearly full, or delete files",
+    "free_port": "stop a program that has taken an open port",
     "outage": "ask the farmer about an offline node",
     "sign_extend": "agree to an extension",
     "sign_extend_paid": "sign that an extension is paid",

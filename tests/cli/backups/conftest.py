@@ -63,6 +63,7 @@ class Node:
         self.outgrown = {}  # the GiB that the folders of its snapshots need
         self.failure = ""  # of each further snapshot and restore
         self.apps = defaultdict(dict)  # the content of containers, by reservation and name
+        self.taken_ports = {}  # by service
         self._reports = {}
         self._tried = set()
         manager = grid.manager
@@ -179,6 +180,8 @@ class Node:
         if files := [source for source in options.folders.values() if source.endswith(".db")]:
             data["shared_files"] = files
         data["image_volumes"] = self.loose.get(options.name, [])
+        if taken := self.taken_ports.get(options.name):
+            data["taken_ports"] = taken
         if options.backup:
             data["backup"] = self._reports[content["reservation_id"], options.backup.to]
             if not (options.restore and options.restore.preload):

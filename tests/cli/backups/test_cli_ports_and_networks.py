@@ -2,6 +2,7 @@
 
 import io
 import json
+import re
 
 import msgpack
 import pytest
@@ -55,7 +56,7 @@ def test_nothing_reaches_out_until_the_flags_say_so_and_then_it_stays_until_none
     plan = home.sign("up --open web:22 --join backend --share /srv/media")
     for shown in (plan, home.sign("up"), home.ask("ps"), home.ask("down --dry-run")):
         assert {OPENS, JOINS, "db mounts the server's /srv/media at /media."} <= set(shown.splitlines())
-    assert home.ask("port web 22") == "0.0.0.0:222\n"
+    assert home.cli("port", "web", "22", "--key", "alice").out == "0.0.0.0:222\n"
     home.sign("up db")
     assert "are the whole list" in home.sign("up db --open none", 1)
     assert read_reach(home.north) == BOTH
@@ -82,6 +83,43 @@ def test_a_rollback_and_a_restore_in_place_neither_open_nor_close_anything(choir
     choir.sign("up --open web:22 --join backend")
     choir.sign("rollback")
     assert read_reach(choir.north) == BOTH
+
+
+def test_a_rollback_over_renamed_services_keeps_the_port_and_the_network_of_the_app(choir):
+    choir.edit("web:", "site:")
+    choir.edit("db:", "database:")
+    choir.sign("up --name choir --open site:22 --join backend")
+    assert "do not go back" not in choir.sign("rollback")
+    assert read_reach(choir.north) == BOTH
+
+
+def test_up_ends_with_the_open_port_and_port_says_that_localhost_does_not_answer(home):
+    ending = home.sign("up --node north --open web").splitlines()[-3:]
+    assert any(re.search(r"answers everybody at .*222 \(web\), .*7000-7002/udp \(web\)", line) for line in ending)
+    assert "not at localhost" in home.ask("port web 22")
+
+
+def test_a_port_that_another_program_has_taken_is_named_until_that_program_stops(choir):
+    choir.north.taken_ports["web"] = [["222/tcp", "sshd"]]
+    choir.sign("up --force-recreate")
+    assert "(web) has lost its port 222/tcp, as the program sshd listens there" in choir.ask("ps")
+    assert "free_port" in [task.does for task in choir.status(2).tasks]
+    choir.north.taken_ports.clear()
+    choir.sign("up --force-recreate")
+    assert "has lost" not in choir.ask("ps")
+
+
+def test_a_plan_names_the_flag_if_a_neighbour_has_joined_its_own_network_by_the_short_name(home):
+    home.edit("{backend: {name: backend}}", "{backend: }")
+    home.sign("up --node north --join backend")
+    home.edit("{backend: }", "{backend: {name: choir_backend}}")
+    wiki = "up --name wiki --join choir_backend --dry-run"
+    assert "Run its up again with --join backend --join choir_backend." in home.ask(wiki)
+    home.edit("{backend: {name: choir_backend}}", "{backend: }")
+    home.sign("up --join backend --join choir_backend")
+    home.edit("{backend: }", "{backend: {name: choir_backend}}")
+    assert "it meets reservation 2 (choir)" in home.ask(wiki)
+    assert "Run its up again" not in home.ask(wiki)
 
 
 def test_a_port_of_another_app_is_refused_by_the_plan_until_that_app_stops(choir):

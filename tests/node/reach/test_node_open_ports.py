@@ -1,6 +1,7 @@
 """Who gets a port of the node, who reaches it, and for how long."""
 
 import socket
+from functools import partial
 
 import pytest
 from support.machines.hosts import run
@@ -27,6 +28,11 @@ def shared_home(shared_grid):
 def home(shared_home):
     yield shared_home
     shared_home.clear()
+
+
+def read_warnings(home, app):
+    status = home.grid.world.call("reservation_get", reservation_id=app.id, status=True).status
+    return " ".join(warning for warning in status.warnings if "has lost" in warning)
 
 
 def test_the_server_its_second_card_and_her_containers_reach_a_port_but_no_other_customer_and_no_ipv6(home):
@@ -65,7 +71,7 @@ def test_a_taken_port_names_its_holder_and_no_service_of_the_app_stops(home):
     assert home.visit(8080).startswith("web ")
 
 
-def test_a_program_of_the_machine_wins_also_later_and_containers_do_not_reach_it(home):
+def test_a_program_of_the_machine_wins_also_later_and_is_named_and_containers_do_not_reach_it(home):
     app = home.run(git=GIT)
     with home.node.network():
         program = socket.create_server(("", 222))
@@ -77,7 +83,11 @@ def test_a_program_of_the_machine_wins_also_later_and_containers_do_not_reach_it
         program.settimeout(10)
         with home.visitor.network(), socket.create_connection((home.node.address, 222), 10):
             program.accept()[0].close()
+        assert "(git) has lost its port 222/tcp" in until(partial(read_warnings, home, app), "the warning")
+        examined = home.node.run(*home.node.program, "node", "doctor", "--data-dir", home.node.folder, check=False)
+        assert "listens at 222/tcp, and gets the visitors" in examined
     assert home.visit(222).startswith("git ")
+    until(lambda: not read_warnings(home, app), "the end of the warning")
 
 
 def test_a_udp_peer_that_never_pauses_follows_its_port_beside_a_resolver_on_loopback(home):

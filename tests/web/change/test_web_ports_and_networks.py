@@ -1,5 +1,7 @@
 """The dashboard shows open ports and shared networks to the parties of an app, and its forms keep them."""
 
+import json
+
 import pytest
 from support.revisions import FEATURES, offer_change
 
@@ -39,6 +41,25 @@ def test_only_parties_see_them_on_the_page_and_in_the_status(submit):
         assert "forge-git-1" not in submit(path, who="mallory").response.text
     workloads = submit("/api/v2/reservations/1").response.json()["status"]["workloads"]
     assert {"222/tcp": 22} in [workload["open_ports"] for workload in workloads]
+
+
+def report_git(world, **data):
+    """Let the node report that the service runs."""
+    (git,) = (each for each in world.manager.reservation_get(1, status=True).status.workloads if each.name == "git")
+    world.report(git.workload_id, world.south, data_json=json.dumps(data))
+
+
+def test_the_list_of_apps_does_not_call_one_with_an_open_port_private(submit):
+    page = submit("/apps")
+    assert "No public name Open to everybody: port 222" in page
+    assert "Only for your devices" not in page
+
+
+def test_a_port_that_another_program_has_taken_waits_for_her(new_world, submit):
+    report_git(new_world, taken_ports=[["222/tcp", "<b>sshd"]])
+    for path in ("/apps", "/reservations/1"):
+        assert "has lost its port 222/tcp, as the program <b>sshd listens there" in submit(path)
+    assert "has lost an open port" in submit("/now")
 
 
 def test_the_forms_for_a_change_keep_them(submit):
