@@ -17,6 +17,8 @@ HTTP = ("http", "https")
 ENCRYPTED = ("tls", "https")
 DEFAULT_PORT = 8901
 """The port of addresses without one, as in the original system."""
+CONTAINER_RESOLVER = "169.254.0.1"
+"""The name server of every container. Its node leads the queries to one of the machine's."""
 _MAX_PATH_LENGTH = 107  # bytes in the path of a Unix socket on Linux
 
 _EXAMPLES = "tcp://127.0.0.1:8901, tcp://[::1]:8901, tls://grid.example:8901 or unix:///run/workloadmanager.sock"

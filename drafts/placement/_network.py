@@ -14,7 +14,7 @@ import secrets
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from ipaddress import IPv4Network, ip_address, ip_network
-from itertools import islice
+from itertools import islice, product
 from typing import Any, NamedTuple
 
 from nacl.public import PrivateKey
@@ -107,7 +107,7 @@ def make_network(
     seed: bytes = b"",
     gateways: Collection[str] = (),
 ) -> Network:
-    """Create a network over nodes, with a CIDR that overlaps none in ``taken``.
+    """Create a network over nodes, with a CIDR that overlaps none in ``taken``, and if possible no LAN of a node.
 
     It avoids the ports that a node reports, and those in ``ports`` for its id. The address of a node in ``gateways``
     counts as public.
@@ -117,7 +117,7 @@ def make_network(
     """
     if len(nodes) > MAX_NODES:
         raise InputError(f"a network has at most {MAX_NODES} nodes, this one {len(nodes)}")
-    cidr = _free_cidr(taken)
+    cidr = _free_cidr(taken, [text for node in nodes for interface in node.ifaces for text in interface.addrs])
     subnets = islice(cidr.subnets(new_prefix=24), 1, None)
     members = _new_peers(nodes, subnets, ports or {}, gateways)
     hub = _hub_of(members)
@@ -260,11 +260,12 @@ def sealed(node: NodeEntry, text: str) -> str:
         return ""
 
 
-def _free_cidr(taken: Iterable[str]) -> IPv4Network:
+def _free_cidr(taken: Iterable[str], lans: Iterable[str]) -> IPv4Network:
     """Return a free /16. It is random, so that two drafts are unlikely to collide before either is registered."""
     others = [ip_network(text, strict=False) for text in taken]
-    for whole in PRIVATE:
-        if free := [each for each in _cidrs_in(whole) if not any(map(each.overlaps, others))]:
+    with_lans = [*others, *(ip_network(text, strict=False) for text in lans if text)]
+    for avoided, whole in product((with_lans, others), PRIVATE):
+        if free := [each for each in _cidrs_in(whole) if not any(map(each.overlaps, avoided))]:
             return secrets.choice(free)
     raise Conflict("your other networks leave no private range for a new one; delete one that is not needed")
 

@@ -11,7 +11,7 @@ from ...address import DEFAULT_PORT, is_loopback
 from ...host import Check, State
 from ..gateway._caddy import is_own_address, port_problem
 from ..gateway._dns import NoAnswer, ipv6_addresses, look_up
-from ..network._lan import own_resolver
+from ..network._resolvers import choose_resolver, find_silent, list_resolvers
 from ..ssh import check_port
 from ..system._loop_disks import GIB
 from ._machine import nearest_existing
@@ -62,8 +62,10 @@ def _ask_name_server(name: str) -> list[str]:
     """Return the A records that others get. systemd-resolved answers for the machine's own name from /etc/hosts."""
     from dns import exception, resolver  # only a server has this library
 
+    resolvers = list_resolvers()
+    address = choose_resolver(resolvers, find_silent(resolvers)) or "127.0.0.1"
     try:
-        return [record.to_text() for record in resolver.resolve_at(own_resolver() or "127.0.0.1", f"{name}.", "A")]
+        return [record.to_text() for record in resolver.resolve_at(address, f"{name}.", "A")]
     except (resolver.NXDOMAIN, resolver.NoAnswer):
         return []
     except exception.DNSException:  # the machine may have another way to ask, such as DNS over TLS

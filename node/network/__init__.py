@@ -4,6 +4,7 @@ Begin with `_networks`. `_wireguard` and `_wireguard_peers` connect a network to
 from other networks, the host and the LAN (`_lan`). `_log_server` serves logs inside of it. `_bandwidth` limits its
 traffic, and `_destinations` notes where that goes. `_addresses` chooses the addresses between it and the host.
 `_forwarding` leads open ports to its containers, and `_conntrack` ends the connections that lead elsewhere.
+`_resolvers` finds the name server that works.
 """
 
 __all__: list[str] = []

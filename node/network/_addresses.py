@@ -10,10 +10,12 @@ from contextlib import suppress
 from ipaddress import IPv4Network
 from typing import NamedTuple
 
+from ...address import CONTAINER_RESOLVER
 from ..system._process import ip
-from ._lan import HOST_VETH_PREFIX, list_resolvers
+from ._lan import HOST_VETH_PREFIX
+from ._resolvers import list_resolvers
 
-HOST_GATEWAY = "169.254.0.1"  # the DNS server of every container; with DNAT, the host need not have this address
+HOST_GATEWAY = CONTAINER_RESOLVER  # with DNAT, the host need not have this address
 HOST_ADDRESSES = ("169.254.0.1", "169.254.119.109")  # routed guests of Incus and LXD have the first as their router
 EGRESS_POOLS = (IPv4Network("198.18.0.0/16"), IPv4Network("240.119.0.0/16"))  # reserved by RFC 2544 and RFC 1112
 

@@ -48,6 +48,13 @@ def forget_in_namespace(forwarding: Forwarding, netns_name: str) -> None:
                 _forget(found)
 
 
+def forget_queries() -> None:
+    """Forget where the DNS queries of containers went, as a program can send them all from one socket."""
+    if which("conntrack"):
+        with suppress(RuntimeError):  # there are none
+            run("conntrack", "--delete", "--proto", "udp", "--orig-dst", HOST_GATEWAY, "--orig-port-dst", "53")
+
+
 def _list_translations() -> set[_Translation]:
     """Return those of the current namespace, but for those of a gateway's Caddy."""
     listed = run("conntrack", "--dump", "--family", "ipv4") if which("conntrack") else ""

@@ -106,13 +106,20 @@ class Forwarding:
                 self.targets[port] = target
                 self.egress[port] = address
 
-    def format_host_table(self, resolver: str) -> str:
+    @property
+    def dns_app(self) -> str:
+        """The egress address of the app that has the port of DNS, or ``""``."""
+        return self.egress.get(Port("udp", _DNS_PORT), "")
+
+    def format_host_table(self, resolver: str, *, has_upstream: bool) -> str:
         """Return the commands that replace the table. Call `sync_loop` first."""
         if not self.targets:
             return REMOVAL
         queries = ""
         if resolver in self.lan.own:  # an app can be the machine's resolver
             queries = f'iifname "wmh*" ip daddr {HOST_GATEWAY} th dport {_DNS_PORT} dnat to {_PORT} map @targets'
+        if has_upstream:  # that app itself gets another one
+            queries = f"ip saddr != {self.dns_app} {queries}"
         return REMOVAL + _HOST_RULES.substitute(
             targets=nft_list(f"{port.element} : {address}" for port, address in self.egress.items()),
             ports=_format_ports(self.targets),

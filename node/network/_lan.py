@@ -1,14 +1,22 @@
 """The farmer's side of the network: the host and its LAN, which customers must not reach."""
 
 import json
-import re
 import socket
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
-from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, collapse_addresses, ip_address, ip_network
+from ipaddress import (
+    IPv4Address,
+    IPv4Interface,
+    IPv4Network,
+    IPv6Address,
+    IPv6Network,
+    collapse_addresses,
+    ip_address,
+    ip_network,
+)
 from pathlib import Path
 from typing import Any, NamedTuple, Self
 
+from ...directory._checks import MAX_LIST_LENGTH
 from ..system._process import ip
 
 HOST_VETH_PREFIX = "wmh"  # of the host ends of the veth pairs to customer networks
@@ -74,6 +82,17 @@ class Lan(NamedTuple):
         )
 
 
+def list_private_interfaces() -> list[dict[str, object]]:
+    """Return the machine's interfaces that have private IPv4 addresses, with those, as the directory has them."""
+    interfaces = list[dict[str, object]]()
+    for link in json.loads(ip("-4 -json address show scope global") or "[]"):
+        cidrs = [f"{entry['local']}/{entry['prefixlen']}" for entry in link.get("addr_info", ()) if "local" in entry]
+        private = [cidr for cidr in cidrs if IPv4Interface(cidr).is_private]
+        if private and not link["ifname"].startswith(HOST_VETH_PREFIX):
+            interfaces.append({"name": link["ifname"], "addrs": private[:MAX_LIST_LENGTH]})
+    return interfaces[:MAX_LIST_LENGTH]
+
+
 def nft_list(values: Iterable[object]) -> str:
     return f"{{ {', '.join(map(str, values))} }}"
 
@@ -94,18 +113,3 @@ def resolve(host: str) -> list[IPv4Address | IPv6Address]:
     except (OSError, ValueError):
         return []
     return sorted((getattr(each, "ipv4_mapped", None) or each for each in found), key=lambda each: each.version)
-
-
-def own_resolver() -> str:
-    """Return the IPv4 address of the host's DNS resolver, preferably not on loopback, or ``""``."""
-    return min(list_resolvers(), key=lambda address: address.startswith("127."), default="")
-
-
-def list_resolvers() -> list[str]:
-    """Return the IPv4 addresses of all DNS resolvers of the host."""
-    found = list[str]()
-    for path in ("/run/systemd/resolve/resolv.conf", "/etc/resolv.conf"):
-        with suppress(OSError):
-            text = Path(path).read_text(encoding="utf-8", errors="replace")
-            found += re.findall(r"(?m)^\s*nameserver\s+([0-9.]+)(?:\s|$)", text)
-    return found

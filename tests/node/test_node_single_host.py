@@ -178,7 +178,7 @@ def test_caddy_is_a_service_whose_new_certificate_reaches_port_8901_where_a_seco
 
 
 @pytest.mark.long
-def test_behind_a_firewall_with_nat_it_fails_until_the_ports_are_open_and_then_uses_the_public_address(around):
+def test_behind_a_firewall_with_nat_it_fails_until_the_ports_are_open_and_then_follows_the_public_address(around):
     router = HomeRouter(around.internet, 100)
     router.run("nft", "flush chain ip home in; flush chain ip home through")
     server = RentedServer(router, 2, network=HOME)
@@ -190,8 +190,19 @@ def test_behind_a_firewall_with_nat_it_fails_until_the_ports_are_open_and_then_u
     forward = f"type nat hook prerouting priority dstnat; iifname eth0 dnat to {server.address};"
     router.run("nft", f"table ip forwarding {{ chain inward {{ {forward} }}; }}")
     around.alice.type("login", link_in(set_up(around, server)), "--no-passphrase")
-    assert f"--address={router.address}" in (server.units / "workloadmanager-node.service").read_text()
     deploy(around)
+    assert "308" in around.alice.type("exec", "web", "--", "sh", "-c", ASK_OWN_NAME)
+
+    unit = server.units / "workloadmanager-node.service"
+    unit.write_text(unit.read_text().replace(f"--address={HOST}", f"--address={router.address}"))  # as 0.21 wrote it
+    (server.home / "hosts").write_text(f"127.0.0.1 localhost\n127.0.1.1 {HOST}\n")
+    server.run("mount", "--bind", server.home / "hosts", "/etc/hosts")
+    new = f"{router.lan}.101"
+    router.ip(f"address delete {router.address}/24 dev eth0", f"address add {new}/24 dev eth0")
+    router.ip(f"route replace default via {router.lan}.254")
+    around.dns.update(dict.fromkeys((HOST, f"*.{HOST}"), new))
+    server.set_up(HOST)
+    assert f"--address={HOST}" in unit.read_text()
     assert "308" in around.alice.type("exec", "web", "--", "sh", "-c", ASK_OWN_NAME)
 
 

@@ -75,6 +75,7 @@ def diagnose(
     """
     from ....node import examine, examine_gateway
     from ....node.doctor._machine import check_mail
+    from ....node.doctor._name_servers import check_name_servers
     from ..operator._doctor import check_manager, report
 
     gateway = gateway_options(gateway_domain, gateway_listen)
@@ -92,6 +93,7 @@ def diagnose(
         [
             *examine(folder, as_root=as_root(), ssh_port=ssh_port, server_port=find_server_port()),
             *check_mail(folder),
+            *check_name_servers(),
             *examine_gateway(folder, gateway),
             *manager,
         ],

@@ -43,6 +43,8 @@ def test_the_server_its_second_card_and_her_containers_reach_a_port_but_no_other
     node.ip("address add 192.168.7.1/24 dev lan", "link set lan up")
     home.visitor.ip("address add 192.168.7.2/24 dev lan", "link set lan up")
     assert until(lambda: home.visit(222, address="192.168.7.1"), "the second card") == "git sees 192.168.7.2"
+    directory = home.grid.world.manager.directory
+    until(lambda: ["192.168.7.1/24"] in [each.addrs for each in directory.get_node(node.node_id).ifaces], "its report")
     node.ip("link delete lan")
 
 

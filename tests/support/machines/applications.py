@@ -69,6 +69,22 @@ done
 ln -s usr/lib layer/lib
 cp layer/usr/lib/ld-linux* layer/lib64
 """
+_MUSL = """
+mmdebstrap --quiet --variant=extract --include=musl-dev bookworm all
+musl=$(echo all/usr/lib/*-linux-musl)
+mkdir -p layer/usr/bin
+printf %s "$1" | cc -x c - -x none -nostdinc -isystem all/usr/include/*-linux-musl -static -nostdlib \
+    $musl/crt1.o $musl/crti.o $musl/libc.a -lgcc $musl/crtn.o -o layer/usr/bin/musl-host
+"""
+_LOOK_UP = """
+#include <arpa/inet.h>
+#include <netdb.h>
+#include <stdio.h>
+int main(int count, char **words) {
+    struct hostent *host = gethostbyname(words[1]);
+    return !host || puts(inet_ntoa(*(struct in_addr *)host->h_addr_list[0])) < 0;
+}
+"""
 # The versions of Python and glibc are those of the base.
 _PIP = """
 site=layer/usr/local/lib/python3.11/dist-packages
@@ -196,6 +212,12 @@ def home_programs():
         printf 'listener 1883\\nallow_anonymous true\\n' > /etc/mosquitto/conf.d/home.conf""",
     )
     return Image((_base(), layer), {"Env": [f"{PATH}:/usr/lib/postgresql/15/bin"]})
+
+
+def name_programs():
+    """Those of `home_programs`, and ``musl-host NAME``, which finds an address as the programs of Alpine do."""
+    image = home_programs()
+    return Image((*image.layers, _read(_built(_MUSL, _LOOK_UP))), {"Env": [PATH], "StopSignal": "SIGKILL"})
 
 
 def sqlite():

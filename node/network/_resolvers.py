@@ -1,0 +1,62 @@
+"""The machine's name servers, and which of them works.
+
+All containers ask one address, which leads to one name server at a time. With an address for each, musl would ask
+them all at once, and so pass by a filter in the first.
+"""
+
+import re
+import socket
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+PROBE_INTERVAL = 3.0  # seconds
+
+_ATTEMPTS = 2  # one lost datagram is no outage
+_TIMEOUT = 1.0  # seconds for each
+_ROOT_QUERY = bytes.fromhex("776d 0100 0001 0000 0000 0000 00 0002 0001")  # for the name servers of the root
+_FAILURES = (2, 4, 5)  # SERVFAIL, NOTIMP and REFUSED, after which libc also asks the next server
+
+
+def list_resolvers() -> list[str]:
+    """Return the IPv4 addresses of the machine's name servers in their order, but those on loopback last."""
+    found = list[str]()
+    for path in ("/run/systemd/resolve/resolv.conf", "/etc/resolv.conf"):
+        with suppress(OSError):
+            text = Path(path).read_text(encoding="utf-8", errors="replace")
+            found += re.findall(r"(?m)^\s*nameserver\s+([0-9.]+)(?:\s|$)", text)
+    return sorted(dict.fromkeys(found), key=lambda address: address.startswith("127."))
+
+
+def find_silent(resolvers: Sequence[str], own: Collection[str] = ()) -> set[str]:
+    """Return those that fail before one works that is not among the machine's ``own`` addresses.
+
+    If there is no choice, this asks nobody.
+    """
+    silent = set[str]()
+    if len(resolvers) < 2:
+        return silent
+    for resolver in resolvers:
+        if not is_working(resolver):
+            silent.add(resolver)
+        elif resolver not in own:
+            break
+    return silent
+
+
+def choose_resolver(resolvers: Sequence[str], silent: Collection[str] = ()) -> str:
+    """Return the first one that is not silent, or else the first one, or else ``""``."""
+    return min(resolvers, key=lambda resolver: resolver in silent, default="")
+
+
+def is_working(resolver: str) -> bool:
+    """Ask a name server. This takes up to two seconds."""
+    with suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as link:
+        link.settimeout(_TIMEOUT)
+        link.connect((resolver, 53))
+        for _ in range(_ATTEMPTS):
+            link.send(_ROOT_QUERY)
+            with suppress(TimeoutError):
+                reply = link.recv(512)
+                return len(reply) > 3 and reply[3] & 0x0F not in _FAILURES
+    return False
