@@ -6,11 +6,12 @@ import msgspec
 
 from ...errors import InputError, Problem
 from ...rules import Settings, read_options, unseal_options
-from ._project import SEAL_OVERHEAD, Project, Service
+from ._project import DOCKERS_RESOLVER, SEAL_OVERHEAD, Project, Service
 
 _LIMITS = Settings()
-_RESOLVER = "127.0.0.11"
-_NO_RESOLVER = f"asks Docker's name server, {_RESOLVER}, which nodes lack; use the names of services without a resolver"
+_NO_RESOLVER = (
+    f"asks Docker's name server, {DOCKERS_RESOLVER}, which nodes lack; use the names of services without a resolver"
+)
 _DIGEST_BYTES = 80  # of an entry in the option ``secrets``
 _MAX_DIGESTS = 512  # entries in that option
 _WORKLOAD_BYTES = 1500  # the approximate size of a workload without its settings
@@ -66,9 +67,9 @@ def _refusals(service: Service, public: dict[str, object], secret: str) -> tuple
 def _resolver(service: Service) -> Iterator[Problem]:
     """Find the address of Docker's name server in the settings of a service."""
     for name, value in service.environment.items():
-        if _RESOLVER in value.replace(",", " ").replace(":", " ").split():
+        if DOCKERS_RESOLVER in value.replace(",", " ").replace(":", " ").split():
             yield service.part.get("environment").problem(f"{name} {_NO_RESOLVER}")
     for target, file in service.files.items():
         lines = (line.partition(b"#")[0] for line in file.content.splitlines())
-        if any(_RESOLVER.encode() in line.replace(b";", b" ").replace(b":", b" ").split() for line in lines):
+        if any(DOCKERS_RESOLVER.encode() in line.replace(b";", b" ").replace(b":", b" ").split() for line in lines):
             yield service.part.get("volumes").problem(f"{target} {_NO_RESOLVER}")

@@ -20,6 +20,7 @@ from .._tree import Part
 from ._copies import CannotCopy, Copies, is_external, read_mode
 from ._filled import Bind, FilledVolumes
 from ._names import CLOCK_PATH, SYSTEM_PATH, is_data, is_file_name, is_only_read, may_be_folder
+from ._resolv_conf import read_dns
 from ._shares import Shares, advise_sharing
 from ._volumes import Volumes
 
@@ -136,6 +137,7 @@ class Mounts:
                 elif self._hides_code(service, target, mount, left_out) or not self._add(service, target, mount):
                     left_out.add(target)
                     self._note_code(service, target, mount)
+        read_dns(self._reader, service, self._mounts[service.name].keys() - left_out)
 
     def _add(self, service: Service, target: str, mount: _Mount) -> bool:
         """Add a mount. Return False if it cannot be copied, but is code that the built image has."""
