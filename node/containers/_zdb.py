@@ -34,7 +34,8 @@ def start_zdb(
     unseal: Callable[[str], str],
 ) -> None:
     """Create and start a 0-db, and give a new one its namespace."""
-    user = workload.uid_base // 2  # a container that joins an existing netns cannot have a user namespace
+    # A container that joins an existing netns cannot have a user namespace.
+    user = workload.user_ids.find_zdb_user(int(workload.customer))
     disk = mount_disk(workload.folder, workload.spec["size"] * GIB, user)
     disk.chmod(0o700)
     if not is_configured(workload):  # a namespace can be there without its password

@@ -8,6 +8,7 @@ from ..containers._commands import Containers, remove_container
 from ..files._shares import Shares
 from ..files._stages import Stages
 from ..system._disks import mount_disk
+from ..system._layout import record_user_ids
 from ..system._loop_disks import make_traversable, remove_folder
 from ..system._podman_storage import Storage
 from ..system._process import short_hash
@@ -25,6 +26,7 @@ def run_test_container(folder: Path) -> None:
     """
     spec = {"entrypoint": "", "environment": {}, "secret_environment": {}, "network_connection": [], "volumes": []}
     spec |= {"capacity": {"cpu": 1, "memory": 64}}
+    record_user_ids(folder)
     home = make_traversable(make_traversable(folder) / "workloads") / "container"
     workload = LocalWorkload("0-0", "container", _CUSTOMER, spec, f"wm-test-{short_hash(folder)}", home)
     storage = Storage(folder, _IMAGE_SPACE)

@@ -23,9 +23,9 @@ from ..ssh import check_port
 from ..system._loop_disks import GIB
 from ..system._podman_storage import MACHINE_SHARE, machine_settings
 from ..system._process import CommandTimeout
-from ..system._workload import FIRST_UID
 from ..traffic._mail import is_mail_open_by_default
 from ._container import run_test_container
+from ._users import check_user_ids
 
 OK, WARNING, WRONG = State
 
@@ -88,7 +88,7 @@ def examine(
             needs = Needs((*PORTS, *needs.tcp_ports), web_address=gateway.options.listen)
         yield check_firewall(needs._replace(open_ports=read_open_ports(folder)).omit_taken_ports())
         yield from [check_port(ssh_port)] if ssh_port else ()
-    yield from _users(system)
+    yield from check_user_ids(folder, system)
     yield from _folder(folder)
     yield _space(folder)
     yield from _file_system(folder)
@@ -202,17 +202,6 @@ def _limits(cgroups: Path) -> Check:
         advice = "start the kernel with cgroup_enable=memory, or run the node outside of a container"
         return Check("limits", WRONG, f"the kernel cannot limit {', '.join(absent)} of containers", advice)
     return Check("limits", OK, "the kernel can limit memory, cores and processes of containers")
-
-
-def _users(system: Path) -> Iterator[Check]:
-    """Check that no range in /etc/subuid or /etc/subgid overlaps the UIDs of customers."""
-    for name in ("etc/subuid", "etc/subgid"):
-        with suppress(OSError):
-            text = (system / name).read_text("utf-8", "replace")
-            for owner, first, number in re.findall(r"(?m)^\s*([^#:\s]+):([0-9]+):([0-9]+)", text):
-                if int(first) + int(number) > FIRST_UID:
-                    sentence = f"containers of {owner} can have the same user ids as those of customers"
-                    yield Check("users", WARNING, sentence, f"keep the range of {owner} in /{name} below {FIRST_UID}")
 
 
 def nearest_existing(folder: Path) -> Path:

@@ -3,7 +3,7 @@
 Begin with `_copies`. `_handover` takes them along when their folder becomes a volume. `_shares` mounts the
 real files and folders of the machine for its owner, and `_single_files` the one file of a volume. Both reach podman
 through `_stages`. `_database_logs` keeps the log of SQLite with such a file. `_mirrors` maps the owners of
-shared files where the kernel cannot.
+shared files where the kernel cannot, and `_lost_mirrors` finds those that no longer serve.
 """
 
 __all__: list[str] = []

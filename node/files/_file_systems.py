@@ -6,16 +6,19 @@ import os
 import re
 import stat
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
+from functools import lru_cache
 from pathlib import Path
 from shutil import which
 from typing import NamedTuple
 
-from ...rules.validation._folders import NO_BINDFS, NO_FUSE, ROOT_REFUSED
+from ...rules.validation._folders import IDS_REFUSED, NO_BINDFS, NO_FUSE, ROOT_REFUSED
 from ..containers._volume_populate import path_to
 from ..system._mounts import AT_FDCWD, RESOLVE_BENEATH, RESOLVE_NO_MAGICLINKS, RESOLVE_NO_SYMLINKS, open_path
 from ..system._process import LIBC
+
+_TRY_IDS = 'mount --no-mtab --types tmpfs trial /run && cd /run && bindfs --uid-offset="$0" /run /run && ! stat /run/.'
 
 
 class Mount(NamedTuple):
@@ -23,6 +26,9 @@ class Mount(NamedTuple):
 
     path: Path
     kind: str
+    source: str
+    device: str  # identifies its file system while that is mounted anywhere
+    parent: int
 
 
 def list_mounts(process: Path = Path("/proc/self")) -> dict[int, Mount]:
@@ -31,9 +37,18 @@ def list_mounts(process: Path = Path("/proc/self")) -> dict[int, Mount]:
     for line in (process / "mountinfo").read_bytes().split(b"\n")[:-1]:
         fields = os.fsdecode(line).split(" ")
         path = re.sub(r"\\([0-7]{3})", lambda escape: chr(int(escape[1], 8)), fields[4])
-        kind = fields[fields.index("-") + 1]
-        mounts[int(fields[0])] = Mount(Path(path), kind)
+        kind, source, *_ = fields[fields.index("-") + 1 :]
+        mounts[int(fields[0])] = Mount(Path(path), kind, source, device=fields[2], parent=int(fields[1]))
     return mounts
+
+
+def find_mount_at(path: Path, mounts: Mapping[int, Mount]) -> Mount:
+    """Return the mount that a path without links leads to. This asks no file system."""
+    on_the_way = {number: mount for number, mount in mounts.items() if path.is_relative_to(mount.path)}
+    found = min(on_the_way, key=lambda number: on_the_way[number].path)
+    while above := [number for number, mount in on_the_way.items() if mount.parent == found != number]:
+        found = min(above, key=lambda number: on_the_way[number].path)  # it hides the deeper ones
+    return mounts[found]
 
 
 def list_mountpoints_below(folder: Path) -> list[Path]:
@@ -54,16 +69,26 @@ def find_path(opened: int) -> Path:
     return path_to(opened).readlink()
 
 
-def find_lack() -> str:
+def find_lack(first_id: int) -> str:
     """Return what this machine lacks for a mirror, as the cause of an unwritable share; empty if nothing."""
-    if not which("bindfs"):
+    program = which("bindfs")
+    if not program:
         return NO_BINDFS
-    return "" if Path("/dev/fuse").exists() else NO_FUSE
+    if not Path("/dev/fuse").exists():
+        return NO_FUSE
+    return IDS_REFUSED if _refuses_ids(first_id, Path(program).stat().st_ctime_ns) else ""
 
 
-def find_write_obstacle(opened: int) -> str:
+@lru_cache(maxsize=4)
+def _refuses_ids(first_id: int, _installed_at: int) -> bool:
+    """Return whether bindfs mounts, but cannot show an owner. Each bindfs that is installed is tried once."""
+    argv = ["unshare", "--mount", "--pid", "--fork", "sh", "-c", _TRY_IDS, str(first_id)]
+    return not subprocess.call(argv, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)  # noqa: S603
+
+
+def find_write_obstacle(opened: int, first_id: int) -> str:
     """Return the cause for which no mirror could write to an open path; empty if one could."""
-    return ROOT_REFUSED if _refuses_root(opened) else find_lack()
+    return ROOT_REFUSED if _refuses_root(opened) else find_lack(first_id)
 
 
 def _refuses_root(opened: int) -> bool:

@@ -11,7 +11,7 @@ from typing import BinaryIO
 
 from ...rules.hosting._data_layout import LOG_SUFFIXES
 from ..containers._volume_populate import path_to
-from ..system._workload import UIDS_PER_CUSTOMER
+from ..system._layout import UIDS_PER_CUSTOMER
 
 OpenLogs = Mapping[str, int]
 """The descriptors of the logs of a database, by their suffixes."""

@@ -3,6 +3,8 @@
 Its input is a listening socket. The first message brings the mount to mirror. After that, a message is a path, which is
 answered with an errno and a mount, or it brings the pidfd of a container. A later release talks to this one, too.
 The keeper ends with the last connection and container. Its mounts are in its own namespace, so none can be left behind.
+
+Its arguments are the first user id, the map of groups, and the path of the original, which `_lost_mirrors` reads.
 """
 
 import errno
@@ -31,10 +33,10 @@ from ..system._mounts import (
 )
 from ..system._process import run
 
-KIND_PREFIX = "fuse.workloadmanager-"  # in tables of mounts, followed by the PID of the keeper
+NAME_PREFIX = "workloadmanager-"  # of the source of a mirror in tables of mounts, followed by the PID of the keeper
 MAX_MESSAGE = 8192  # bytes
 
-_ORIGINAL = Path("original/entry")  # bindfs mirrors the folder around it, as it can be a file
+_ORIGINAL = Path(f"{NAME_PREFIX}{os.getpid()}/entry")  # bindfs mirrors the folder around it, as it can be a file
 _MIRROR = Path("mirror/entry")
 _START_INTERVAL = 0.01  # seconds between two looks at a bindfs that starts
 _PROBE_INTERVAL = 5.0  # seconds between two looks at the original
@@ -71,7 +73,6 @@ def _start_bindfs(original: int, first_id: str, group_map: str) -> subprocess.Po
     attach_at_new_path(original, _ORIGINAL)
     Path("groups").write_text(group_map, "ascii")
     options = [f"--uid-offset={first_id}", f"--gid-offset={first_id}", "--map-group=groups", "--multithreaded"]
-    options.append(f"-osubtype={KIND_PREFIX.removeprefix('fuse.')}{os.getpid()}")
     if os.statvfs(original).f_flag & os.ST_NOEXEC:
         options.append("-onoexec")
     if re.match(r"\D*2", run("bindfs", "--fuse-version")):  # libfuse 2 would write each page by itself
@@ -79,7 +80,7 @@ def _start_bindfs(original: int, first_id: str, group_map: str) -> subprocess.Po
     argv = ["setpriv", "--pdeathsig", "KILL", "bindfs", "-f", *options, str(_ORIGINAL.parent), str(_MIRROR.parent)]
     environment = os.environ | {"LD_PRELOAD": "libgcc_s.so.1"}  # glibc needs it to end threads, when it is out of reach
     bindfs = subprocess.Popen(argv, stdin=subprocess.DEVNULL, env=environment)  # noqa: S603
-    while not os.path.ismount(_MIRROR.parent):
+    while _MIRROR.parent.stat().st_dev == Path().stat().st_dev:  # ismount would hide an error of bindfs
         with suppress(subprocess.TimeoutExpired):
             sys.exit(bindfs.wait(_START_INTERVAL))
     return bindfs
@@ -140,4 +141,4 @@ def _send_mount(connection: socket.socket, path: Path) -> None:
 
 
 if __name__ == "__main__":
-    _keep_mirror(*sys.argv[1:])
+    _keep_mirror(*sys.argv[1:3])

@@ -14,11 +14,10 @@ from pathlib import Path
 
 from ..system._cgroup import find_cgroups
 from ..system._mounts import clone_mounts, restrict_mounts
-from ..system._proc import find_proc_folder
 from ..system._process import python_variables, run, short_hash
-from ..system._workload import LocalWorkload
 from . import _mirror_keeper as keeper
-from ._file_systems import find_mount, find_path, list_mounts
+from ._file_systems import find_mount, find_path
+from ._lost_mirrors import await_replaced_mirrors
 from ._owners import write_group_map
 
 _SOCKETS = Path("/run/workloadmanager-mirrors")
@@ -71,6 +70,8 @@ class Mirrors:
         return connection
 
     def _start_keeper(self, root: int, address: Path, connection: socket.socket) -> None:
+        path = find_path(root)
+        await_replaced_mirrors(path, self._first_id)
         _SOCKETS.mkdir(mode=0o700, exist_ok=True)
         address.unlink(missing_ok=True)
         original = clone_mounts(root, is_recursive=False)
@@ -78,6 +79,7 @@ class Mirrors:
         restrict_mounts(original, None, is_read_only=False)
         argv = ["setsid", "--fork", *_build_scope_command(find_mount(root).path), "unshare", "--mount"]
         argv += [sys.executable, "-P", "-m", keeper.__name__, str(self._first_id), write_group_map(self._first_id)]
+        argv.append(str(path))
         environment = {"PATH": os.environ.get("PATH", os.defpath), **python_variables()}
         with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
             listener.bind(str(address))
@@ -100,21 +102,3 @@ def _build_scope_command(mountpoint: Path) -> list[str]:
     settings = (f"Before={service}", f"After={mount}", "After=remote-fs.target", "TimeoutStopSec=10")
     command = ["systemd-run", "--scope", "--quiet", "--collect", "--description=Workload manager: a shared folder"]
     return command + [f"--property={setting}" for setting in settings]
-
-
-def describe_lost_mirror(workload: LocalWorkload, pid: int) -> str:
-    """Return which folder of a running container has lost its mirror; empty if none. A hung NAS cannot block this."""
-    if workload.options.folders:
-        with suppress(OSError):  # the container has just ended
-            for mount in list_mounts(find_proc_folder(pid)).values():
-                is_mirror = mount.kind.startswith(keeper.KIND_PREFIX)
-                if is_mirror and not _is_keeper(mount.kind.removeprefix(keeper.KIND_PREFIX)):
-                    return f"it has lost {mount.path}, as bindfs or the file system of that has ended on its server"
-    return ""
-
-
-def _is_keeper(pid: str) -> bool:
-    try:
-        return keeper.__name__.encode() in Path(f"/proc/{pid}/cmdline").read_bytes()
-    except (FileNotFoundError, ProcessLookupError):
-        return False

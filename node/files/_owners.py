@@ -5,8 +5,8 @@ from contextlib import AbstractContextManager, ExitStack, suppress
 from itertools import islice
 from pathlib import Path
 
+from ..system._layout import UIDS_PER_CUSTOMER
 from ..system._mounts import IdRange, open_user_namespace, restrict_mounts
-from ..system._workload import UIDS_PER_CUSTOMER
 
 # A container has only the groups up to 65,535. The groups that people make on a Synology NAS begin just above, and
 # not even root can write to a file whose group is not mapped. So in a mount that has them, they replace rare ones.

@@ -8,32 +8,34 @@ from pathlib import Path
 
 from ...rules.validation._folders import ROOT_REFUSED
 from ..system._mounts import clone_mounts
-from ..system._workload import FIRST_UID
 from ._file_systems import find_lack, find_write_obstacle, list_mountpoints_below, list_mounts, open_inside
 from ._owners import try_to_map
 
 _PATIENCE = 1.0  # seconds for which the agent waits for a survey
 
 
-def survey_shares(shares: Collection[Path]) -> dict[str, str]:
-    """Return the cause for each unwritable share or disk in one, and an empty one for each writable disk in those."""
+def survey_shares(shares: Collection[Path], first_id: int) -> dict[str, str]:
+    """Return the cause for each unwritable share or disk in one, and an empty one for each writable disk in those.
+
+    ``first_id`` is where the user ids of the node's owner begin.
+    """
     causes = dict[str, str]()
     for share in shares:
         if any(other in share.parents for other in shares):
             continue
         for path in (share, *list_mountpoints_below(share)):
             with suppress(OSError, RuntimeError):  # such as a missing disk, which the start of a container reports
-                cause = _find_cause(share, path)
+                cause = _find_cause(share, path, first_id)
                 if cause or any(map(path.is_relative_to, causes)):
                     causes[str(path)] = cause
     return causes
 
 
-def _find_cause(share: Path, path: Path) -> str:
+def _find_cause(share: Path, path: Path, first_id: int) -> str:
     with open_inside(share, path) as opened:
         tree = clone_mounts(opened, is_recursive=False)
         try:
-            return "" if try_to_map(tree, FIRST_UID, is_read_only=True) else find_write_obstacle(opened)
+            return "" if try_to_map(tree, first_id, is_read_only=True) else find_write_obstacle(opened, first_id)
         except PermissionError:
             return ROOT_REFUSED
         finally:
@@ -43,9 +45,10 @@ def _find_cause(share: Path, path: Path) -> str:
 class ShareSurvey:
     """The latest survey of a node's shares. It runs in a thread, as a NAS can hang."""
 
-    def __init__(self, shares: Collection[Path]) -> None:
+    def __init__(self, shares: Collection[Path], first_id: int) -> None:
         self.causes: dict[str, str] = {}
         self._shares = shares
+        self._first_id = first_id
         self._surveyed: object = None  # the mounts and programs of that time
         self._announced: dict[str, str] = {}
         self._thread = threading.Thread()
@@ -63,9 +66,9 @@ class ShareSurvey:
     def _survey(self) -> None:
         """Leave sleeping disks alone, unless the answer can have changed."""
         mounts = [(number, mount) for number, mount in list_mounts().items() if self._concerns(mount.path)]
-        present = (mounts, find_lack())
+        present = (mounts, find_lack(self._first_id))
         if present != self._surveyed or ROOT_REFUSED in self.causes.values():
-            self.causes = survey_shares(self._shares)
+            self.causes = survey_shares(self._shares, self._first_id)
             self._surveyed = present
 
     def _concerns(self, mountpoint: Path) -> bool:

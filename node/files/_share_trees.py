@@ -60,7 +60,7 @@ class ShareTrees:
         tree = self._close_later(clone_mounts(opened, is_recursive=False))
         if try_to_map(tree, self._first_id, is_read_only=is_read_only):
             return tree
-        if not (is_read_only and (find_lack() or ignores_modes(opened, self._first_id))):
+        if not (is_read_only and (find_lack(self._first_id) or ignores_modes(opened, self._first_id))):
             tree = self._clone_mirrored(share, opened, is_read_only=is_read_only)
         restrict_mounts(tree, None, is_read_only=is_read_only)
         return tree
@@ -72,7 +72,7 @@ class ShareTrees:
         if not (path.is_relative_to(top) and top.is_relative_to(share)):
             raise RuntimeError(f"a folder has just been moved out of {share} on its server")
         with open_inside(share, top) as root:
-            if not is_read_only and (cause := find_write_obstacle(root)):
+            if not is_read_only and (cause := find_write_obstacle(root, self._first_id)):
                 raise RuntimeError(describe_unwritable(str(top), cause))
             return self._close_later(self.mirrors.clone(root, path.relative_to(top)))
 

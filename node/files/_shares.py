@@ -19,7 +19,7 @@ from ...rules.validation._folders import describe_danger
 from ..containers._arguments import normal_path
 from ..system._workload import LocalWorkload
 from ._file_systems import open_inside
-from ._mirrors import describe_lost_mirror
+from ._lost_mirrors import describe_lost_mirror
 from ._share_trees import ShareTrees
 
 _DISKS_FILE = "shared-disks"  # in the node's folder: the mount points on which shared folders have been

@@ -15,11 +15,12 @@ from ..containers._volume_copy import empty_folder
 from ..containers._volume_populate import COPY_TIMEOUT, keep_owner, open_folder, path_to
 from ..files._copies import Copy, load_copies
 from ..system._cgroup import find_cgroups
+from ..system._layout import UIDS_PER_CUSTOMER
 from ..system._loop_disks import GIB, measure_fill
 from ..system._pool import MAKE_ROOM
 from ..system._process import run
 from ..system._tasks import Task
-from ..system._workload import UIDS_PER_CUSTOMER, LocalWorkload
+from ..system._workload import LocalWorkload
 from . import _unpacker
 from ._inside import Inside, is_up, process_of, runs
 from ._keeper import NOT_FROZEN, Job

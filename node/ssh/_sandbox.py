@@ -7,11 +7,8 @@ import signal
 from pathlib import Path
 from tempfile import mkdtemp
 
+from ..system._layout import LISTENER_UID
 from ..system._process import LIBC
-from ..system._workload import FIRST_UID
-
-USER = FIRST_UID - 1
-"""A UID for the listener alone. `nobody` would be shared with other services."""
 
 _CLONE_NEWNET = 0x40000000
 _PR_SET_PDEATHSIG = 1
@@ -31,8 +28,8 @@ def confine() -> None:
     os.chroot(".")
     os.environ.update(HOME="/", LOGNAME="listener")  # asyncssh asks for them, and there is no /etc/passwd
     os.setgroups([])
-    os.setgid(USER)
-    os.setuid(USER)
+    os.setgid(LISTENER_UID)
+    os.setuid(LISTENER_UID)
     _check(LIBC.prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
     _check(LIBC.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0))
 

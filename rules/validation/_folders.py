@@ -13,10 +13,13 @@ MIRRORS_FEATURE = "mirrors"
 
 NO_BINDFS = "no_bindfs"
 NO_FUSE = "no_fuse"
+IDS_REFUSED = "ids_refused"
 ROOT_REFUSED = "root_refused"
+EARLIER_BINDFS = "install one before 1.17.6, such as Debian 13's"
 _CAUSES = {
     NO_BINDFS: "needs bindfs to map users; on the server, run sudo apt-get install bindfs",
     NO_FUSE: "needs FUSE to map users; on the server, run sudo modprobe fuse",
+    IDS_REFUSED: f"needs a bindfs that takes the user ids of its node; on the server, {EARLIER_BINDFS}",
     ROOT_REFUSED: "turns root away; give it no_root_squash for NFS or allow_other for FUSE",
 }
 

@@ -128,7 +128,7 @@ def _examine(session: Session, remote: client.Client, server: str, options: Opti
     found += examine_gateway(options.folder, options.gateway) if options.gateway else ()
     _refuse(check for check in found if check.state is host.State.wrong)
     _refuse(check_containers_once(options.folder))  # as the node would at its start
-    warn_of_unwritable(session, options.shares)
+    warn_of_unwritable(session, options.shares, options.folder, options.owner_id)
     for check in found:
         if check.state is host.State.warning and check.name != "firewall":
             session.note(f"Warning: {check.sentence}; {check.next}")

@@ -163,7 +163,18 @@ def test_ranges_of_users_that_overlap_those_of_customers_are_told(machine):
     machine.write("etc/subuid", "alice:100000:65536\ncontainers:2147483647:2147483648\n")  # as podman's manual has it
     state, sentence, advice = machine.find("users")
     assert (state, sentence[:24]) == ("warning", "containers of containers")
-    assert advice == "keep the range of containers in /etc/subuid below 2147483648"
+    assert advice == "keep the range of containers in /etc/subuid below 1073709057"
+
+
+@pytest.mark.process
+@pytest.mark.parametrize(
+    ("name", "line"), [("subgid", "bob:1073000000:1000000"), ("passwd", "bob:x:1073807360:100::/:/bin/sh")]
+)
+def test_ids_of_the_machine_that_a_new_node_would_give_out_are_told(machine, name, line):
+    machine.write(f"etc/{name}", f"nobody:x:4294967294:4294967294::/:/bin/false\n{line}\n")
+    state, _, advice = machine.find("users")
+    assert state == "warning"
+    assert "bob" in advice
 
 
 @pytest.mark.process

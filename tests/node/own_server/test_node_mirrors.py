@@ -8,6 +8,7 @@ import sys
 from contextlib import closing
 
 import pytest
+from support.machines.forks import COMMAND
 from support.machines.releases import command_of_release
 from support.programs import require_programs
 from support.steps.sharing import Server
@@ -39,8 +40,21 @@ from workloadmanager.cli.commands.farmer import _node_shares as shares
 session = types.SimpleNamespace(note=print)
 sys.stderr = sys.stdout
 shares.require_shares(session, sys.argv[1:])
-shares.warn_of_unwritable(session, [pathlib.Path(sys.argv[1])])
+shares.warn_of_unwritable(session, [pathlib.Path(sys.argv[1])], pathlib.Path("node"), 1)
 print(shares.list_share_packages(sys.argv[1:]))
+"""
+NEWER_BINDFS = """#!/bin/bash
+# Like 1.18: no owner can be above 2**31 - 1, and the kind of each mount is fuse.bindfs.
+for word; do
+    shift
+    if [[ $word = --uid-offset=* ]] && (( ${{word#*=}} >= 2**31 )); then
+        echo 1:x:0:0::/:/bin/sh > owners  # root becomes 1, which the offset takes beyond that
+        set -- "$@" --map-passwd=owners
+        word=--uid-offset=2147483647
+    fi
+    set -- "$@" "$word"
+done
+exec -a bindfs {earlier} "$@" -osubtype=bindfs
 """
 WATCH = """
 libc = ctypes.CDLL(None)
@@ -154,6 +168,108 @@ def test_a_service_starts_again_after_the_end_of_bindfs_and_waits_for_a_mergerfs
     server.await_text("web", "/tv/b", "show")
     server.type("stop --yes")
     await_no_mirror(server)
+
+
+def upgrade_bindfs(server):
+    """Cover the machine's bindfs with one that behaves like 1.18."""
+    earlier = shutil.copy(shutil.which("bindfs"), server.grid.folder / "earlier-bindfs")
+    newer = server.grid.folder / "newer-bindfs"
+    newer.write_text(NEWER_BINDFS.format(earlier=earlier))
+    newer.chmod(0o755)
+    server.node.run("mount", "--bind", newer, shutil.which("bindfs"))
+
+
+def start_released_server(grid, folder):
+    """A node of 0.21 whose service ``web`` has a volume, and writes to mergerfs."""
+    require_programs("mergerfs", "bindfs")
+    server = Server(grid(0), command_of_release("16fa12a0", folder))
+    server.mount_mergerfs()
+    server.node.restart_agent(*server.owner, "--share", server.media)
+    until(lambda: server.grid.world.manager.nodes_find(features=["folders"]).nodes, "its new offer")
+    server.write(web=["@/tv:/tv", "files:/files"], tv=["@/tv:/tv"])
+    server.up()
+    return server
+
+
+@pytest.mark.long
+def test_a_new_node_works_with_a_newer_bindfs_and_notices_its_end(server):
+    upgrade_bindfs(server)
+    branch = server.mount_mergerfs()
+    server.write(1000, web=["@/tv:/tv"])
+    server.up()
+    server.inside("web", "echo new > /tv/c")
+    assert read_owners(branch / "tv/c")[0] == 1000
+    server.node.run("kill", "-KILL", *server.find_processes(BINDFS))
+    server.await_status("it has lost /tv")
+    server.await_text("web", "/tv/c", "new")
+
+
+@pytest.mark.long
+def test_a_node_of_0_21_keeps_its_owners_and_mirrors_and_says_that_a_newer_bindfs_does_not_take_them(grid, tmp_path):
+    def list_owners():
+        return server.node.run("sh", "-c", "find node/pool -name 'kept*' -printf '%p %U:%G %m\\n' | sort")
+
+    server = start_released_server(grid, tmp_path)
+    server.inside("web", "touch /kept /files/kept /files/kept-33; chown 33:34 /files/kept-33")
+    owners = list_owners()
+    assert f" {2**31 + 65_536 * server.grid.world.alice.tid + 33}:" in owners
+    mirror = server.find_processes(BINDFS)
+    server.restart()
+    server.await_text("web", "/tv/b", "show")
+    restart_service(server, "web")
+    assert server.inside("web", "touch /files/new /tv/new; stat -c %u:%g /files/kept*").split() == ["0:0", "33:34"]
+    assert (list_owners(), server.find_processes(BINDFS)) == (owners, mirror)
+    assert (server.node.folder / "layout").read_text() == "5\n"
+
+    upgrade_bindfs(server)
+    await_cause(server, "ids_refused")
+    server.write(web=["@/tv:/tv", "@/films:/films", "files:/files"], tv=["@/tv:/tv"])
+    login = f"--role user:{server.grid.world.alice.tid} --login alice.seed"
+    advice = "before 1.17.6"
+    assert advice in " ".join(server.up(f"--dry-run {login}", 1).split())
+    assert advice in server.node.run(sys.executable, "-c", SETUP, server.media)
+    assert advice in server.node.run(*COMMAND, "node", "doctor", "--data-dir", "node", "--json", check=False)
+    server.node.run("kill", "-KILL", *mirror)
+    server.await_status(advice)
+    server.node.run("umount", shutil.which("bindfs"))
+    server.await_text("web", "/tv/b", "show")
+
+
+def mount_again_and_restart_one_service(server):
+    """Return how many mounts of mergerfs the services have at once, at most, until both have the new one."""
+
+    def have_the_new_one():
+        mirrors = server.find_processes(BINDFS)
+        counts.add(len(mirrors))
+        return mirrors and mirrors != earlier and len(server.node.podman("ps", "--quiet").split()) == 2
+
+    counts = set()
+    earlier = server.find_processes(BINDFS)
+    server.mount_mergerfs()
+    container, _ = server.node.podman("ps", "--quiet").split()
+    server.node.podman("kill", container)
+    until(have_the_new_one, "both services at the new mount")
+    for service in ("web", "tv"):
+        server.await_text(service, "/tv/b", "show")
+    return max(counts)
+
+
+@pytest.mark.long
+def test_two_services_never_write_through_two_mounts_when_mergerfs_is_mounted_over_itself(server):
+    server.mount_mergerfs()
+    server.write(web=["@/tv:/tv"], tv=["@/tv:/tv"])
+    server.up()
+    assert mount_again_and_restart_one_service(server) == 1
+
+
+@pytest.mark.long
+def test_a_mirror_of_0_21_is_lost_when_mergerfs_is_mounted_again(grid, tmp_path):
+    server = start_released_server(grid, tmp_path)
+    server.restart()
+    server.await_text("web", "/tv/b", "show")
+    server.node.run("umount", server.media)
+    assert mount_again_and_restart_one_service(server) == 1
+    until(lambda: len(server.find_processes("^mergerfs")) == 1, "the end of the earlier mergerfs")
 
 
 @pytest.mark.long

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from support.machines.backed_up import BACKUP, FILES, ROWS, WRITER, Writer, prepare_grid
+from support.machines.forks import COMMAND
 from support.machines.node_faults import Programs
 from support.machines.real_node import pool_of
 from support.machines.releases import command_of_release
@@ -174,17 +175,14 @@ def test_after_a_power_cut_during_the_pause_the_app_has_its_data_in_a_larger_poo
 
 @pytest.mark.long
 def test_a_live_node_of_0_18_gets_a_pool_beside_its_disks_and_that_version_then_refuses_its_folder(grid, tmp_path):
-    here = prepare_grid(grid)
-    (node,) = here.nodes
-    current = node.program
     released = command_of_release("b86d8ad1", tmp_path)
-    node.program = released
-    node.restart_agent()
+    here = prepare_grid(grid, program=released)
+    (node,) = here.nodes
     app = Writer(here)
     app.wait()
 
     earlier_options = node.options
-    node.program = current
+    node.program = COMMAND
     node.options = [*earlier_options[: earlier_options.index("--root-size")], "--image-space", "1GiB"]
     node.restart_agent("--pool", "1GiB", "--trial-time", "1")
     here.accept_alice()

@@ -33,10 +33,12 @@ while [ -e /cache/hold-$step ]; do touch /cache/held-$step; sleep 0.05; done
 _numbers = itertools.count(1)
 
 
-def prepare_grid(make_grid, pool=""):
+def prepare_grid(make_grid, pool="", program=None):
     """Make a grid of one node, with the images of such apps, and a `RestServer` as its ``store``."""
     grid = make_grid(0)
-    grid.add_node("--trial-time", "1", sizes=pool_of(pool) if pool else (*SMALL, "--cpu", "2")).start_agent()
+    node = grid.add_node("--trial-time", "1", sizes=pool_of(pool) if pool else (*SMALL, "--cpu", "2"))
+    node.program = program or node.program
+    node.start_agent()
     if pool:
         grid.accept_alice()
     grid.registry.push("restic/restic:0.18.1", application("restic").but({"/usr/local/bin/restic": _RESTIC}))

@@ -65,7 +65,7 @@ class Server:
         if not branch.exists():
             self.media.rename(branch)
             self.media.mkdir()
-        self.node.run("mergerfs", "-o", f"allow_other,use_ino,minfreespace=1M,{options}", branch, self.media)
+        self.node.run("mergerfs", "-o", f"allow_other,use_ino,nonempty,minfreespace=1M,{options}", branch, self.media)
         return branch
 
     def find_processes(self, pattern):
