@@ -5,6 +5,8 @@ import shlex
 
 import pytest
 from support.machines.firewalls import DOCKER, REJECTS
+from support.machines.forks import COMMAND
+from support.machines.home.two_servers import TwoServers
 from support.machines.node_grids import application
 from support.machines.old_host import OldHost
 from support.machines.real_node import pool_of
@@ -89,6 +91,27 @@ def test_it_keeps_its_files_through_a_rollback_a_restore_a_full_pool_a_lost_pool
     assert look() == expected
     alice("up --yes")
     assert look() == expected.replace("first", "second")
+
+
+def test_an_app_keeps_its_owners_when_it_moves_from_a_node_of_0_21_to_one_with_other_ids(grid, tmp_path):
+    def inside(script):
+        return servers.type(f"exec choir/web -- sh -ec {shlex.quote(script)}")
+
+    servers = TwoServers(grid(0), program=command_of_release("16fa12a0", tmp_path))
+    first = servers.node
+    service = '{image: "busybox:1", command: sleep 9999, init: true, volumes: ["site:/site", "srv:/srv"]}'
+    servers.write({"compose.yaml": f"name: choir\nservices: {{web: {service}}}\nvolumes: {{site: , srv: }}"})
+    servers.up()
+    expected = inside(f"touch /srv/upload; {MAKE_FILES}; {LIST_FILES}")  # an empty volume gets the owner in the image
+    snapshot = servers.back_up("choir")
+    servers.program = first.program = COMMAND
+    first.restart_agent()
+    servers.move("choir")
+    assert [(node.folder / "first-uid").read_text() for node in servers.grid.nodes] == [f"{2**31}\n", f"{2**30}\n"]
+    assert inside(LIST_FILES) == expected
+    inside("rm -r /site/*")
+    servers.sign(f"restore choir --at {snapshot}")
+    assert inside(LIST_FILES) == expected
 
 
 def test_a_live_node_of_0_18_beside_docker_takes_an_app_that_moves_in_once_it_is_upgraded(grid, tmp_path):

@@ -24,7 +24,7 @@ class TwoServers:
         world = grid.world
         world.manager.farms_edit(farm_id=world.manager.directory.find_farm(grid.farm).id, farmer_tid=world.alice.tid)
         self._options = ("--trial-time", "1", "--owner-id", world.alice.tid, *options)
-        self._program = program
+        self.program = program
         self.node = self._add_node()
         grid.registry.push("restic/restic:0.18.1", application("restic"))
         self._repository = RestServer(grid.add_host(9)).url("bucket")
@@ -33,7 +33,7 @@ class TwoServers:
 
     def _add_node(self):
         node = self.grid.add_node(*self._options, sizes=_SIZES)
-        node.program = self._program
+        node.program = self.program
         node.start_agent()
         self.grid.wait_for_offers()
         return node
