@@ -73,6 +73,8 @@ def run_healthcheck(podman: Podman, task: Task, pid: int, check: Healthcheck) ->
         finally:
             if process.poll() is None:
                 kill_marked(pid, marker)
+                with suppress(subprocess.TimeoutExpired):
+                    process.wait(_GRACE_PERIOD)  # podman then removes its session
                 process.kill()
     return f"it did not end within {count_seconds(check.timeout)}"
 
