@@ -19,9 +19,9 @@ def get_alarm_level(*, is_raised: bool) -> float:
 def find_shortage(fill: Fill, *, is_raised: bool) -> str:
     """Return what a file system has nearly used up: ``bytes``, ``files``, or nothing."""
     level = get_alarm_level(is_raised=is_raised)
-    if fill.used_bytes >= level * fill.max_bytes:
+    if 0 < level * fill.max_bytes <= fill.used_bytes:  # a tmpfs can be without a limit
         return "bytes"
-    return "files" if fill.used_files >= level * fill.max_files else ""
+    return "files" if 0 < level * fill.max_files <= fill.used_files else ""
 
 
 def update_alarm(task: Task) -> Mapping[str, object] | None:

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from shlex import quote
-from shutil import disk_usage, which
+from shutil import which
 from tempfile import mkdtemp
 
 from packaging.version import Version
@@ -20,12 +20,12 @@ from ..firewalls._openings import Needs, UnknownRule, describe_blockages, find_p
 from ..gateway._caddy import PORTS, read_setup
 from ..reach._ports import read_open_ports
 from ..ssh import check_port
-from ..system._loop_disks import GIB
-from ..system._podman_storage import MACHINE_SHARE, machine_settings
+from ..system._podman_storage import machine_settings
 from ..system._process import CommandTimeout
 from ..system._workload import FIRST_UID
 from ..traffic._mail import is_mail_open_by_default
 from ._container import run_test_container
+from ._space import check_space, nearest_existing
 
 OK, WARNING, WRONG = State
 
@@ -90,13 +90,9 @@ def examine(
         yield from [check_port(ssh_port)] if ssh_port else ()
     yield from _users(system)
     yield from _folder(folder)
-    yield _space(folder)
+    yield from check_space(folder)
     yield from _file_system(folder)
     yield _clock(system)
-
-
-def is_disk_full(folder: Path) -> bool:
-    return _space(folder).state == WARNING
 
 
 def check_mail(folder: Path) -> Iterator[Check]:
@@ -213,20 +209,6 @@ def _users(system: Path) -> Iterator[Check]:
                 if int(first) + int(number) > FIRST_UID:
                     sentence = f"containers of {owner} can have the same user ids as those of customers"
                     yield Check("users", WARNING, sentence, f"keep the range of {owner} in /{name} below {FIRST_UID}")
-
-
-def nearest_existing(folder: Path) -> Path:
-    """Return a folder, or the one above it in which it would be made."""
-    return next(each for each in (folder.absolute(), *folder.absolute().parents) if each.exists())
-
-
-def _space(folder: Path) -> Check:
-    total, _, free = disk_usage(nearest_existing(folder))
-    sentence = f"{free / GIB:,.0f} of {total / GIB:,.0f} GiB are free for volumes and images in {folder}"
-    if free < total * MACHINE_SHARE:
-        advice = "free some space, or name a folder on another disk with --data-dir"
-        return Check("space", WARNING, f"{sentence}, and a tenth is reserved for the machine", advice)
-    return Check("space", OK, sentence)
 
 
 def _file_system(folder: Path) -> Iterator[Check]:

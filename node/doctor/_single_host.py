@@ -14,7 +14,7 @@ from ..gateway._dns import NoAnswer, ipv6_addresses, look_up
 from ..network._lan import own_resolver
 from ..ssh import check_port
 from ..system._loop_disks import GIB
-from ._machine import nearest_existing
+from ._space import nearest_existing
 
 MIN_MEMORY = 1.5  # GiB that the kernel reports; a machine that is sold with 2 GiB has a little less than that
 MIN_DISK = 15  # GiB, for images and one built service with a volume and backups

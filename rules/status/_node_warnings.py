@@ -24,7 +24,17 @@ NODE_WARNINGS = {
     ),
     "node_disk": NodeWarning(
         "Its disk is nearly full",
-        "It has no room for new volumes and containers. Delete other files, until more than a tenth is free.",
+        "It has no room for new volumes and containers. "
+        "Delete other files, until more than a tenth of its bytes and inodes is free.",
+    ),
+    "node_images": NodeWarning(
+        "Its space for images is nearly full",
+        "When it is full, updates, health checks, backups and exec fail. "
+        "Delete an app, or give the node a larger --image-space and restart the machine.",
+    ),
+    "node_run": NodeWarning(
+        "Its /run is nearly full",
+        "When it is full, no container can start. On the machine, sudo workloadmanager node doctor prints the fix.",
     ),
     "node_firewall": NodeWarning(
         "Its firewall keeps containers from the internet, or visitors out",

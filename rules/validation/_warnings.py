@@ -128,6 +128,9 @@ def _warn_of_full_pools(nodes: Iterable[Availability], wording: Wording) -> Iter
         for part in ("pool", "memory"):
             if part in node.warnings:
                 yield f"the {part} of its {noun} is nearly full; the page of that {noun} shows what each app uses"
+        for warning, part in (("images", "space for images"), ("run", "folder /run")):
+            if warning in node.warnings:
+                yield f"the {part} of its {noun} is nearly full; on that machine, node doctor prints the fix"
 
 
 def _warn_of_full_volumes(case: Case, wording: Wording) -> Iterator[str]:

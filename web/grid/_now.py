@@ -145,6 +145,8 @@ _FOR_NODES = {
     "node_offline": ("has an offline node with running apps", "has {} offline nodes with running apps"),
     "node_clone": ("has a node that runs on two machines", "has {} nodes that run on two machines"),
     "node_disk": ("has a node whose disk is nearly full", "has {} nodes whose disks are nearly full"),
+    "node_images": ("has a node with little space for images", "has {} nodes with little space for images"),
+    "node_run": ("has a node whose /run is nearly full", "has {} nodes whose /run is nearly full"),
     "node_firewall": ("has to fix the firewall of a node", "has to fix the firewalls of {} nodes"),
     "node_certificate": ("has a gateway whose certificate ends soon", "has {} gateways whose certificates end soon"),
     "node_pool": ("has a node whose pool is nearly full", "has {} nodes whose pools are nearly full"),

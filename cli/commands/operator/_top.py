@@ -46,6 +46,8 @@ DOES = {
     "node_offline": "bring nodes back online",
     "node_clone": "shut down the copy of a node, then resume it",
     "node_disk": "free space on the disk of nodes",
+    "node_images": "free space for images on nodes",
+    "node_run": "free space in /run of nodes",
     "node_firewall": "fix the firewall of nodes",
     "node_certificate": "find why a certificate is not renewed at",
     "node_pool": "free space in the pool of nodes",
