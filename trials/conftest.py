@@ -24,6 +24,7 @@ AMOUNTS = {
     "requests": (1, "how many extreme requests of each sort a call or a form gets"),
     "connections": (400, "how many connections strangers try at each address of a server"),
     "flood_seconds": (3, "for how long a server is flooded with requests, or with connections"),
+    "wear_rounds": (12, "how many rounds of snapshots, deploys, crashes and commands a node takes after its warm-up"),
 }
 
 

@@ -1,0 +1,62 @@
+"""Counts what a real node and its agent hold."""
+
+import re
+from pathlib import Path
+
+
+def _count_lines(node, *argv):
+    return len(node.run(*argv, check=False).splitlines())
+
+
+def _read_status(node, field):
+    status = Path(f"/proc/{node.process.program}/status").read_text()
+    return int(re.search(rf"{field}:\s+([0-9]+)", status)[1])
+
+
+def _count_files(node):
+    """The disks of workloads are left out, as they are the apps' own."""
+    disks = ("-path", f"{node.folder}/workloads/*/disk", "-prune", "-o")
+    return _count_lines(node, "find", node.folder, "/run", *disks, "-print")
+
+
+def _count_kibibytes(node):
+    """Those of the node's own records and of podman's database, without logs and disks."""
+    others = [f"--exclude={name}" for name in ("*.img", "disk", "images", "logs")]
+    return int(node.run("du", "--summarize", "--apparent-size", *others, node.folder, check=False).split()[0])
+
+
+def _count_in_networks(node, *argv):
+    """Count the lines that a command prints on the machine and in each of its network namespaces."""
+    names = [line.split()[0] for line in node.run("ip", "netns").splitlines()]
+    return _count_lines(node, *argv) + sum(_count_lines(node, "ip", "netns", "exec", name, *argv) for name in names)
+
+
+def _count_sessions(node):
+    names = node.podman("ps", "--all", "--quiet").split()
+    return sum(map(int, node.podman("inspect", "--format", "{{len .ExecIDs}}", *names).split()))
+
+
+def read_memory(node):
+    """Return the KiB of the agent's heap and stacks."""
+    return _read_status(node, "RssAnon")
+
+
+def count_all(node):
+    """Return each count by its name."""
+    return {
+        "files": _count_files(node),
+        "KiB of records": _count_kibibytes(node),
+        "mounts": len(Path(f"/proc/{node.pid}/mounts").read_text().splitlines()),
+        "loop devices": len(node.disks()),
+        "rules": _count_in_networks(node, "nft", "list", "ruleset"),
+        "interfaces": _count_in_networks(node, "ip", "-br", "link"),
+        "routes": _count_in_networks(node, "ip", "route", "show", "table", "all"),
+        "processes": _count_lines(node, "ps", "-e"),
+        "containers": len(node.podman("ps", "--all", "--quiet").split()),
+        "images": len(node.podman("images", "--all", "--quiet").split()),
+        "secrets": len(node.podman("secret", "ls", "--quiet").split()),
+        "sessions": _count_sessions(node),
+        "threads": _read_status(node, "Threads"),
+        "descriptors": len(list(Path(f"/proc/{node.process.program}/fd").iterdir())),
+        "KiB of memory": read_memory(node),
+    }
