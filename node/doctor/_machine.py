@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from shlex import quote
-from shutil import disk_usage, which
+from shutil import which
 from tempfile import mkdtemp
 
 from packaging.version import Version
@@ -21,11 +21,11 @@ from ..firewalls._openings import Needs, UnknownRule, describe_blockages, find_p
 from ..gateway._caddy import PORTS, read_setup
 from ..reach._ports import read_open_ports
 from ..ssh import check_port
-from ..system._loop_disks import GIB
-from ..system._podman_storage import MACHINE_SHARE, machine_settings
+from ..system._podman_storage import machine_settings
 from ..system._process import CommandTimeout
 from ..traffic._mail import is_mail_open_by_default
 from ._container import run_test_container
+from ._space import check_space, nearest_existing
 from ._users import check_user_ids
 
 OK, WARNING, WRONG = State
@@ -92,7 +92,7 @@ def examine(
         yield from [check_port(ssh_port)] if ssh_port else ()
     yield from check_user_ids(folder, system)
     yield from _folder(folder)
-    yield _space(folder)
+    yield from check_space(folder)
     yield from _file_system(folder)
     yield _clock(system)
 
@@ -101,10 +101,6 @@ def _check_open_ports(folder: Path) -> Iterator[Check]:
     for port, program in find_rivals(read_open_ports(folder)).items():
         problem = f"{program or 'another program'} listens at {port}, and gets the visitors of the app that opens it"
         yield Check("open ports", WARNING, problem, "stop that program, or open another port")
-
-
-def is_disk_full(folder: Path) -> bool:
-    return _space(folder).state == WARNING
 
 
 def check_mail(folder: Path) -> Iterator[Check]:
@@ -210,20 +206,6 @@ def _limits(cgroups: Path) -> Check:
         advice = "start the kernel with cgroup_enable=memory, or run the node outside of a container"
         return Check("limits", WRONG, f"the kernel cannot limit {', '.join(absent)} of containers", advice)
     return Check("limits", OK, "the kernel can limit memory, cores and processes of containers")
-
-
-def nearest_existing(folder: Path) -> Path:
-    """Return a folder, or the one above it in which it would be made."""
-    return next(each for each in (folder.absolute(), *folder.absolute().parents) if each.exists())
-
-
-def _space(folder: Path) -> Check:
-    total, _, free = disk_usage(nearest_existing(folder))
-    sentence = f"{free / GIB:,.0f} of {total / GIB:,.0f} GiB are free for volumes and images in {folder}"
-    if free < total * MACHINE_SHARE:
-        advice = "free some space, or name a folder on another disk with --data-dir"
-        return Check("space", WARNING, f"{sentence}, and a tenth is reserved for the machine", advice)
-    return Check("space", OK, sentence)
 
 
 def _file_system(folder: Path) -> Iterator[Check]:
