@@ -254,7 +254,7 @@ class NodesOffer(_NodeCall):
     ssh_port = (I)       # the TCP port of the SSH server that lets customers into their containers
     bandwidth = (I)      # the limit of each network, in kbit/s; 0 for none
     boot_id = (S)        # new at each start of the node; if an earlier one returns, the node is paused as a clone
-    warnings = (LS)      # what is wrong with its machine: disk, images, run, firewall, pool, memory
+    warnings = (LS)      # what is wrong with its machine: disk, images, run, names, firewall, pool, memory
     pool = (O) !tfgrid.directory.node.pool.1   # with one, it is free, and only for its farmer and whom she accepts
     owner_id = (I)       # the user whose apps can mount its shared folders
     shares = (LS)        # those folders; only that user is told them, and only if none has over 255 characters

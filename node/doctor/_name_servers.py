@@ -4,14 +4,14 @@ import os
 from collections.abc import Iterator
 
 from ...host import Check, State
-from ..network._resolvers import choose_resolver, is_working, list_resolvers
+from ..network._resolvers import choose_resolver, is_working, list_candidates
 
 
 def check_name_servers(nameserver: str = "") -> Iterator[Check]:
     """Ask each name server of the machine, or the one that ``--nameserver`` names."""
     if os.geteuid():  # `examine` reports that
         return
-    resolvers = [nameserver] if nameserver else list_resolvers() or ["127.0.0.1"]
+    resolvers = list_candidates(nameserver)
     silent = [resolver for resolver in resolvers if not is_working(resolver)]
     sentence = f"no answer comes from the name server {' or '.join(silent)}"
     if not silent:

@@ -6,6 +6,7 @@ them all at once, and so pass by a filter in the first.
 
 import re
 import socket
+import threading
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -16,6 +17,32 @@ _ATTEMPTS = 2  # one lost datagram is no outage
 _TIMEOUT = 1.0  # seconds for each
 _ROOT_QUERY = bytes.fromhex("776d 0100 0001 0000 0000 0000 00 0002 0001")  # for the name servers of the root
 _FAILURES = (2, 4, 5)  # SERVFAIL, NOTIMP and REFUSED, after which libc also asks the next server
+_MARKER = "had-names"  # in the node's folder
+
+
+class NameWatch:
+    """Notices that no name server works any more. A machine on which none has ever worked is meant to have none."""
+
+    def __init__(self, folder: Path, nameserver: str) -> None:
+        self.has_lost_names = False
+        self._marker = folder / _MARKER
+        self._nameserver = nameserver
+
+    def run(self, closed: threading.Event, interval: float) -> None:
+        """Ask the name servers that containers can get, until ``closed`` is set."""
+        while True:
+            works = any(map(is_working, list_candidates(self._nameserver)))
+            self.has_lost_names = not works and self._marker.exists()
+            if works and not self._marker.exists():
+                with suppress(OSError):  # the disk is full
+                    self._marker.touch()
+            if closed.wait(interval):
+                return
+
+
+def list_candidates(nameserver: str) -> list[str]:
+    """Return the name servers that containers can get. ``nameserver`` is that option of the node."""
+    return [nameserver] if nameserver else list_resolvers() or ["127.0.0.1"]
 
 
 def list_resolvers() -> list[str]:

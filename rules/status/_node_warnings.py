@@ -36,6 +36,10 @@ NODE_WARNINGS = {
         "Its /run is nearly full",
         "When it is full, no container can start. On the machine, sudo workloadmanager node doctor prints the fix.",
     ),
+    "node_names": NodeWarning(
+        "None of its name servers answers",
+        "Its apps find no names. On the machine, sudo workloadmanager node doctor prints the fix.",
+    ),
     "node_firewall": NodeWarning(
         "Its firewall keeps containers from the internet, or visitors out",
         "On the machine, sudo workloadmanager node doctor prints the fix.",

@@ -78,7 +78,7 @@ def warnings_of(
     others = list(others)
     warnings = [
         *_warn_of_full_volumes(case, wording),
-        *_warn_of_full_pools(nodes.values(), wording),
+        *_warn_of_nodes(nodes.values(), wording),
         *_warn_of_shared_volumes(case, others, wording),
         *_warn_of_borrowing(case, others, wording),
         *_warn_of_image_volumes(case, wording),
@@ -137,8 +137,8 @@ def warn_of_taken_ports(case: Case, wording: Wording = _PROTOCOL) -> Iterator[st
         yield f"{who} has lost its port {port}, as {rival} listens there; stop that program, or open another port"
 
 
-def _warn_of_full_pools(nodes: Iterable[Availability], wording: Wording) -> Iterator[str]:
-    """Yield a warning for each resource that the apps on a node have nearly used up together."""
+def _warn_of_nodes(nodes: Iterable[Availability], wording: Wording) -> Iterator[str]:
+    """Yield a warning for each resource that the apps on a node have nearly used up together, or have lost."""
     noun = wording.noun("node")
     for node in nodes:
         for part in ("pool", "memory"):
@@ -147,6 +147,8 @@ def _warn_of_full_pools(nodes: Iterable[Availability], wording: Wording) -> Iter
         for warning, part in (("images", "space for images"), ("run", "folder /run")):
             if warning in node.warnings:
                 yield f"the {part} of its {noun} is nearly full; on that machine, node doctor prints the fix"
+        if "names" in node.warnings:
+            yield f"no name server of its {noun} answers; on that machine, node doctor prints the fix"
 
 
 def _warn_of_full_volumes(case: Case, wording: Wording) -> Iterator[str]:

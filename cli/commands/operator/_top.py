@@ -49,6 +49,7 @@ DOES = {
     "node_disk": "free space on the disk of nodes",
     "node_images": "free space for images on nodes",
     "node_run": "free space in /run of nodes",
+    "node_names": "repair the name servers of nodes",
     "node_firewall": "fix the firewall of nodes",
     "node_certificate": "find why a certificate is not renewed at",
     "node_pool": "free space in the pool of nodes",

@@ -82,3 +82,18 @@ def test_a_program_that_keeps_its_socket_follows_when_a_name_server_falls_silent
         begun = time.monotonic()
         until(lambda: ask() == PUBLIC, "the second name server")
         assert time.monotonic() - begun < 10
+
+
+def test_she_is_warned_while_no_name_server_answers_also_after_a_reboot(home):
+    def list_warnings():
+        return home.grid.world.manager.nodes_find().nodes[0].warnings
+
+    app = home.run(web={})
+    until(home.node.path(home.node.folder / "had-names").exists, "the first answer")
+    home.node.reboot()
+    list_name_servers(home.node, f"{FAR}.54")
+    home.node.start_agent()
+    until(lambda: list_warnings() == ["node_names"], "the warning")
+    assert "no name server of its node answers" in " ".join(app.status().warnings)
+    list_name_servers(home.node, NAMESERVER)
+    until(lambda: not list_warnings(), "the end of the warning")
