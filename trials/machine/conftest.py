@@ -8,6 +8,7 @@ from subprocess import TimeoutExpired
 from tempfile import TemporaryDirectory
 
 import pytest
+from machine.disk import RELEASE
 from machine.surroundings import Surroundings
 from support.machines import nodes, public
 from support.machines.hosts import Internet
@@ -34,14 +35,20 @@ def pytest_runtest_makereport(item):
 
 
 @pytest.fixture(scope="module")
-def around():
+def release():
+    """The release of Debian on the new machine."""
+    return RELEASE
+
+
+@pytest.fixture(scope="module")
+def around(release):
     """The machine with its surroundings. What is missing fails the trial, as a release depends on it."""
     assert shutil.which("mmdebstrap"), "a whole machine needs mmdebstrap"
     assert platform.machine() == "x86_64"
     assert not nodes.missing()
     assert not public.missing()
     with TemporaryDirectory(prefix="machine-") as folder, closing(Internet(Path(folder))) as internet:
-        surroundings = Surroundings(internet)
+        surroundings = Surroundings(internet, release)
         yield surroundings
         surroundings.machine.close()
 

@@ -20,7 +20,11 @@ REPOSITORY = Path(__file__).resolve().parents[2]
 CLONE_URL = "file://localhost/srv/clone"
 """Where the machine finds this checkout, with the changes that are not committed."""
 
-_SUITE, _PYTHON = {"12": ("bookworm", "3.11"), "13": ("trixie", "3.13")}[os.environ.get("TEST_DEBIAN", "13")]
+RELEASE = os.environ.get("TEST_DEBIAN", "13")
+"""The release of Debian in the stories that name none."""
+
+_SUITES = {"12": "bookworm", "13": "trixie"}
+_PYTHONS = {"12": "3.11", "13": "3.13"}
 _TIMEOUT = 3600  # seconds for a build
 _PACKAGES = (
     "git pipx podman catatonit wireguard-tools wireguard-go nftables conntrack bindfs caddy certbot "
@@ -35,14 +39,26 @@ mmdebstrap --quiet --variant=important --dpkgopt=force-unsafe-io \
     --chrooted-customize-hook='apt-get install -y --install-recommends --download-only \
         -o Dir::Cache::Archives=/srv/packages {_PACKAGES}' \
     --chrooted-customize-hook='cd /srv/packages && apt-ftparchive packages . > Packages' \
-    {_SUITE} root
+    {{suite}} root
 echo 'deb [trusted=yes] file:/srv/packages ./' > root/etc/apt/sources.list
 cp root/boot/vmlinuz-* kernel
 cp root/boot/initrd.img-* initrd
 mke2fs -q -t ext4 -d root disk 40G
 rm -rf --one-file-system root
 """
-_DOWNLOAD_WHEELS = f'"$0" -m pip download --quiet --python-version {_PYTHON} --only-binary :all: "$@"'
+_DOWNLOAD_UPGRADE = """
+mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io --include=apt-utils \
+    --chrooted-customize-hook='mkdir -p /srv/packages/partial' \
+    --chrooted-customize-hook='apt-get install -y --install-recommends --download-only \
+        -o Dir::Cache::Archives=/srv/packages -o Dir::State::status=/dev/null "?priority(required)" \
+        "?priority(important)" systemd-timesyncd dbus libpam-systemd apparmor openssh-server curl sudo busybox zstd \
+        git pipx podman catatonit wireguard-tools wireguard-go nftables conntrack bindfs caddy' \
+    --chrooted-customize-hook='cd /srv/packages && apt-ftparchive packages . > Packages' \
+    trixie root
+mv root/srv/packages .
+rm -rf --one-file-system root
+"""
+_DOWNLOAD_WHEELS = '"$0" -m pip download --quiet --python-version {python} --only-binary :all: "$@"'
 _FILL = r"""
 mount --mkdir -o loop disk root
 cp --recursive "$2" root/srv/wheels
@@ -56,15 +72,26 @@ umount root
 """
 
 
-def make_disk(folder, files):
+def make_disk(folder, files, release):
     """Put ``disk``, ``kernel`` and ``initrd`` into a new folder. The disk also gets some texts, by their paths."""
-    wheels = provide_folder(_DOWNLOAD_WHEELS, "pip", "setuptools", "wheel", *_list_requirements())
-    run("cp", "--recursive", "--sparse=always", provide_folder(_BUILD_SYSTEM), folder, timeout=_TIMEOUT)
+    system = provide_folder(_BUILD_SYSTEM.format(suite=_SUITES[release]))
+    run("cp", "--recursive", "--sparse=always", system, folder, timeout=_TIMEOUT)
     for path, text in files.items():
         file = folder / "files" / path.lstrip("/")
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text)
-    _run_script(_FILL, folder, REPOSITORY, wheels)
+    _run_script(_FILL, folder, REPOSITORY, _provide_wheels(release))
+
+
+def provide_upgrade():
+    """Return the folders with what a machine downloads for Debian 13, by their paths on it."""
+    return {"/srv/packages": provide_folder(_DOWNLOAD_UPGRADE) / "packages", "/srv/wheels": _provide_wheels("13")}
+
+
+def _provide_wheels(release):
+    script = _DOWNLOAD_WHEELS.format(python=_PYTHONS[release])
+    # redis needs async-timeout on Debian's Python 3.11.2, but pip evaluates that condition for the Python that runs it.
+    return provide_folder(script, "pip", "setuptools", "wheel", "async-timeout", *_list_requirements())
 
 
 def _list_requirements():
