@@ -1,13 +1,14 @@
 """The checks of ``node doctor``: whether this machine can be a node, and how to fix what it lacks."""
 
 import ctypes
+import fcntl
 import os
 import re
 import stat
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from shlex import quote
 from shutil import disk_usage, which
@@ -21,7 +22,7 @@ from ..firewalls._openings import Needs, UnknownRule, describe_blockages, find_p
 from ..gateway._caddy import PORTS, read_setup
 from ..reach._ports import read_open_ports
 from ..ssh import check_port
-from ..system._loop_disks import GIB
+from ..system._loop_disks import GIB, make_traversable
 from ..system._podman_storage import MACHINE_SHARE, machine_settings
 from ..system._process import CommandTimeout
 from ..system._workload import FIRST_UID
@@ -279,12 +280,23 @@ def check_containers_once(folder: Path) -> list[Check]:
         setup += f"{machine_settings()}\n"
     if stamp.exists() and stamp.read_text(encoding="utf-8") == setup:
         return []
-    found = list(_folder(folder)) or [_container(folder.resolve() / "test")]
-    if found[0].state == WRONG:
-        return found
-    if found[0].state == OK:
+    if closed := list(_folder(folder)):
+        return closed
+    with _take_turn(stamp):
+        check = _container(folder.resolve() / "test")
+    if check.state == OK:
         stamp.write_text(setup, encoding="utf-8")
-    return []
+    return [check] if check.state == WRONG else []
+
+
+@contextmanager
+def _take_turn(stamp: Path) -> Iterator[None]:
+    """Wait for another test in the same folder. After a new podman, ``setup`` and a starting node both run one."""
+    with ExitStack() as stack:
+        with suppress(OSError):  # the test container reports a folder that cannot be written
+            make_traversable(stamp.parent)
+            fcntl.flock(stack.enter_context(stamp.open("ab")), fcntl.LOCK_EX)
+        yield
 
 
 def check_firewall(needs: Needs) -> Check:

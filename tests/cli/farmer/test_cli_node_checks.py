@@ -2,6 +2,7 @@
 
 import os
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -208,6 +209,12 @@ def test_a_real_container_starts_once_for_each_podman_and_leaves_nothing(real_po
     assert str(folder) not in Path("/proc/self/mounts").read_text()
     put_before_podman(real_podman, monkeypatch, '[ "$1" = --version ] || exit 1')
     assert check_containers_once(folder) == []
+
+
+@pytest.mark.process
+def test_setup_and_a_starting_node_can_test_containers_at_the_same_time(real_podman):
+    with ThreadPoolExecutor() as threads:
+        assert list(threads.map(check_containers_once, [real_podman / "node"] * 2)) == [[], []]
 
 
 @pytest.mark.process
