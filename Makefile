@@ -110,7 +110,7 @@ release:  ## run the checks of a release, which take about an hour; after a fail
 	@CI=true $(PARTS) ci machine failover threebot lowest newest compatibility
 
 machine: install  ## set up a single host, a home server, a node and a server, each on a whole Debian 13 machine; as root
-	$(STORIES) -n 3 --dist loadfile $(GO_ON) trials/machine --ignore $(KERNEL_STORY) $(ARGUMENTS)
+	$(STORIES) -n 3 --dist loadfile $(GO_ON) trials/machine --ignore $(KERNEL_STORY) --ignore $(NEWEST_STORY) $(ARGUMENTS)
 
 failover: install  ## kill the primary of a database FAILOVERS times while servers use it
 	$(BIN)/pytest -s trials/failover --failovers $(or $(FAILOVERS),20) $(ARGUMENTS)
@@ -131,10 +131,11 @@ $(VENV)/lowest/bin/pytest: setup.cfg | $(BIN)/python
 	$(VENV)/lowest/bin/python $(PIP) --requirement $(VENV)/lowest.txt
 	touch $@
 
-newest: $(BIN)/python  ## run those, and all tests of the command line, with the newest versions
+newest: $(BIN)/python  ## run those, and all tests of the command line, with the newest versions, and a single host on Debian's testing; as root
 	$(BIN)/python -m venv --clear $(VENV)/newest
 	$(VENV)/newest/bin/python $(PIP) --upgrade --upgrade-strategy eager '.[all,test]' && rm -rf build *.egg-info
 	$(VENV)/newest/bin/pytest -n $(MORE_WORKERS) --dist worksteal -m "not browser and not node and not sweep" $(filter-out tests/cli/%,$(LIBRARY_TESTS)) tests/cli $(ARGUMENTS)
+	TEST_DEBIAN=testing XDG_CACHE_HOME=$(abspath $(VENV)/newest/cache) $(VENV)/newest/bin/pytest --verbose $(NEWEST_STORY) $(ARGUMENTS)
 
 compatibility: install  ## run the quick tests of the last release against this code
 	$(BIN)/python scripts/run_released_tests.py -n $(MORE_WORKERS) --dist worksteal -m "$(QUICK)" $(ARGUMENTS)
@@ -230,6 +231,7 @@ OWN_TARGETS := --ignore trials/machine --ignore trials/threebot
 LONG_TESTS = $(GO_ON) --durations 20 tests trials $(OWN_TARGETS)
 STORIES := $(BIN)/pytest --verbose --durations 0 --durations-min 1
 KERNEL_STORY := trials/machine/test_machine_kernel.py
+NEWEST_STORY := trials/machine/test_machine_newest.py
 
 $(BIN)/python:
 	$(or $(PYTHON),$(error Python 3.11 or newer was not found; name it: make PYTHON=/path/to/python)) -m venv $(VENV)

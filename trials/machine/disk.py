@@ -1,7 +1,8 @@
 """The disk of a new Debian machine, which has all that its owner would download from the internet.
 
 That is a repository of Debian's packages, the wheels that the package needs, and this checkout as a git repository.
-The first use downloads the former two, and keeps them in `CACHE`. ``TEST_DEBIAN=12`` chooses the earlier release.
+The first use downloads the former two, and keeps them in `CACHE`. ``TEST_DEBIAN=12`` chooses the earlier release,
+and ``TEST_DEBIAN=testing`` the next one, with the systemd of 13, and without a kernel or Docker.
 """
 
 import configparser
@@ -23,26 +24,29 @@ CLONE_URL = "file://localhost/srv/clone"
 RELEASE = os.environ.get("TEST_DEBIAN", "13")
 """The release of Debian in the stories that name none."""
 
-_SUITES = {"12": "bookworm", "13": "trixie"}
-_PYTHONS = {"12": "3.11", "13": "3.13"}
+_SUITES = {"12": "bookworm", "13": "trixie", "testing": "testing"}
 _TIMEOUT = 3600  # seconds for a build
-_PACKAGES = (
-    "git pipx podman catatonit wireguard-tools wireguard-go nftables conntrack bindfs caddy certbot "
-    "ufw docker.io docker-compose mergerfs"
-)
-_BUILD_SYSTEM = f"""
+_PACKAGES = "git pipx podman catatonit wireguard-tools wireguard-go nftables conntrack bindfs caddy mergerfs"
+_PACKAGES_OF_RELEASES = "certbot ufw docker.io docker-compose"
+_KERNEL = "--include=linux-image-amd64 --customize-hook='cp $1/boot/vmlinuz-* kernel; cp $1/boot/initrd.img-* initrd'"
+# A later systemd does not start in a container if this computer has cgroups of version 1.
+_EARLIER_SYSTEMD = r"""--setup-hook='cd $1/etc/apt
+sed -n "1s/ testing / trixie /p" sources.list > sources.list.d/13.list
+printf "Package: src:systemd\nPin: release n=trixie\nPin-Priority: 1001\n" > preferences.d/systemd'
+""".strip()
+_BUILD_SYSTEM = """
 mmdebstrap --quiet --variant=important --dpkgopt=force-unsafe-io \
     --include=systemd-sysv,systemd-timesyncd,dbus,libpam-systemd,apparmor,openssh-server,ca-certificates \
-    --include=curl,python3,perl,sudo,busybox,zstd,linux-image-amd64 \
+    --include=curl,python3,perl,sudo,busybox,zstd {options} \
     --chrooted-customize-hook='systemctl mask apt-daily.timer apt-daily-upgrade.timer' \
     --chrooted-customize-hook='mkdir -p /srv/packages/partial' \
     --chrooted-customize-hook='apt-get install -y --install-recommends --download-only \
-        -o Dir::Cache::Archives=/srv/packages {_PACKAGES}' \
+        -o Dir::Cache::Archives=/srv/packages {packages}' \
     --chrooted-customize-hook='cd /srv/packages && apt-ftparchive packages . > Packages' \
-    {{suite}} root
+    {suite} root
+rm -f root/etc/apt/sources.list.d/*
 echo 'deb [trusted=yes] file:/srv/packages ./' > root/etc/apt/sources.list
-cp root/boot/vmlinuz-* kernel
-cp root/boot/initrd.img-* initrd
+readlink root/usr/bin/python3 > python
 mke2fs -q -t ext4 -d root disk 40G
 rm -rf --one-file-system root
 """
@@ -58,7 +62,7 @@ mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io --include=apt-utils \
 mv root/srv/packages .
 rm -rf --one-file-system root
 """
-_DOWNLOAD_WHEELS = '"$0" -m pip download --quiet --python-version {python} --only-binary :all: "$@"'
+_DOWNLOAD_WHEELS = '"$0" -m pip download --quiet --only-binary :all: "$@"'
 _FILL = r"""
 mount --mkdir -o loop disk root
 cp --recursive "$2" root/srv/wheels
@@ -74,24 +78,33 @@ umount root
 
 def make_disk(folder, files, release):
     """Put ``disk``, ``kernel`` and ``initrd`` into a new folder. The disk also gets some texts, by their paths."""
-    system = provide_folder(_BUILD_SYSTEM.format(suite=_SUITES[release]))
+    system = _provide_system(release)
+    python = (system / "python").read_text().strip().removeprefix("python")
     run("cp", "--recursive", "--sparse=always", system, folder, timeout=_TIMEOUT)
     for path, text in files.items():
         file = folder / "files" / path.lstrip("/")
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text)
-    _run_script(_FILL, folder, REPOSITORY, _provide_wheels(release))
+    _run_script(_FILL, folder, REPOSITORY, _provide_wheels(python))
 
 
 def provide_upgrade():
     """Return the folders with what a machine downloads for Debian 13, by their paths on it."""
-    return {"/srv/packages": provide_folder(_DOWNLOAD_UPGRADE) / "packages", "/srv/wheels": _provide_wheels("13")}
+    return {"/srv/packages": provide_folder(_DOWNLOAD_UPGRADE) / "packages", "/srv/wheels": _provide_wheels("3.13")}
 
 
-def _provide_wheels(release):
-    script = _DOWNLOAD_WHEELS.format(python=_PYTHONS[release])
+def _provide_system(release):
+    suite = _SUITES[release]
+    if suite == "testing":
+        return provide_folder(_BUILD_SYSTEM.format(suite=suite, packages=_PACKAGES, options=_EARLIER_SYSTEMD))
+    packages = f"{_PACKAGES} {_PACKAGES_OF_RELEASES}"
+    return provide_folder(_BUILD_SYSTEM.format(suite=suite, packages=packages, options=_KERNEL))
+
+
+def _provide_wheels(python):
     # redis needs async-timeout on Debian's Python 3.11.2, but pip evaluates that condition for the Python that runs it.
-    return provide_folder(script, "pip", "setuptools", "wheel", "async-timeout", *_list_requirements())
+    names = ("pip", "setuptools", "wheel", "async-timeout", *_list_requirements())
+    return provide_folder(_DOWNLOAD_WHEELS, "--python-version", python, *names)
 
 
 def _list_requirements():
