@@ -16,9 +16,11 @@ from typing import NamedTuple
 from ...rules.validation._folders import IDS_REFUSED, NO_BINDFS, NO_FUSE, ROOT_REFUSED
 from ..containers._volume_populate import path_to
 from ..system._mounts import AT_FDCWD, RESOLVE_BENEATH, RESOLVE_NO_MAGICLINKS, RESOLVE_NO_SYMLINKS, open_path
-from ..system._process import LIBC
+from ..system._process import LIBC, run
 
-_TRY_IDS = 'mount --no-mtab --types tmpfs trial /run && cd /run && bindfs --uid-offset="$0" /run /run && ! stat /run/.'
+# With a later libfuse, bindfs hangs if it is mounted on its own source.
+_TRY_IDS = """mount --no-mtab --types tmpfs trial /run && mkdir /run/source /run/mirror &&
+bindfs --uid-offset="$0" /run/source /run/mirror && ! stat /run/mirror/."""
 
 
 class Mount(NamedTuple):
@@ -82,8 +84,11 @@ def find_lack(first_id: int) -> str:
 @lru_cache(maxsize=4)
 def _refuses_ids(first_id: int, _installed_at: int) -> bool:
     """Return whether bindfs mounts, but cannot show an owner. Each bindfs that is installed is tried once."""
-    argv = ["unshare", "--mount", "--pid", "--fork", "sh", "-c", _TRY_IDS, str(first_id)]
-    return not subprocess.call(argv, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)  # noqa: S603
+    try:
+        run("unshare", "--mount", "--pid", "--kill-child", "sh", "-c", _TRY_IDS, first_id)
+    except RuntimeError:
+        return False
+    return True
 
 
 def find_write_obstacle(opened: int, first_id: int) -> str:
