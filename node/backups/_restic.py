@@ -5,6 +5,7 @@ import re
 import select
 import signal
 import subprocess
+import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -30,6 +31,7 @@ _ANSWER_TIMEOUT = 20.0  # seconds
 _HANG_TIMEOUT = 240.0  # seconds; even a restic that hangs renews its lock every five minutes
 _FULL_CACHE_TIMEOUT = 2.0  # seconds
 _WATCH_INTERVAL = 0.05  # seconds
+_DISCARD_INTERVAL = 0.01  # seconds between two looks at a command that is ending
 _EXIT_TIME = 1.0  # seconds for restic to remove its lock
 _UNLOCK_ATTEMPTS = 2  # in a new container, the first ``unlock`` can have the very process id that a stale lock names
 _MAX_OUTPUT = 2**24  # bytes
@@ -153,7 +155,7 @@ class Restic:
             if process.poll() is not None:
                 return
             kill_marked(self.container.task.pid, _MARKER, number)
-            _has_ended(process, _EXIT_TIME)
+            _discard_output(process, _EXIT_TIME)
         if process.poll() is None:
             process.kill()
             self.container.stop()
@@ -173,6 +175,18 @@ class Restic:
         if len(content) > _MAX_VARIABLES or any("\n" in line or "\r" in line for line in lines):
             raise RuntimeError("the variables of a backup container have to be short, and one line each")
         return content
+
+
+def _discard_output(process: subprocess.Popen[bytes], seconds: float) -> None:
+    """Read a command's output until it ends, for some seconds at most. A full pipe would keep podman from ending."""
+    deadline = time.monotonic() + seconds
+    poll = select.poll()
+    for pipe in filter(None, (process.stdout, process.stderr)):
+        poll.register(pipe, select.POLLIN)
+    while process.poll() is None and time.monotonic() < deadline:
+        for descriptor, _ in poll.poll(_DISCARD_INTERVAL * 1000):
+            if not os.read(descriptor, 65_536):
+                poll.unregister(descriptor)
 
 
 def _has_ended(process: subprocess.Popen[bytes], seconds: float) -> bool:
