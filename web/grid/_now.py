@@ -149,7 +149,7 @@ _FOR_NODES = {
     "node_disk": ("has a node whose disk is nearly full", "has {} nodes whose disks are nearly full"),
     "node_images": ("has a node with little space for images", "has {} nodes with little space for images"),
     "node_run": ("has a node whose /run is nearly full", "has {} nodes whose /run is nearly full"),
-    "node_names": ("has a node without a name server", "has {} nodes without a name server"),
+    "node_names": ("has a node that finds no names", "has {} nodes that find no names"),
     "node_firewall": ("has to fix the firewall of a node", "has to fix the firewalls of {} nodes"),
     "node_certificate": ("has a gateway whose certificate ends soon", "has {} gateways whose certificates end soon"),
     "node_pool": ("has a node whose pool is nearly full", "has {} nodes whose pools are nearly full"),
