@@ -14,14 +14,18 @@ def _read_status(node, field):
 
 
 def _count_files(node):
-    """The disks of workloads are left out, as they are the apps' own."""
+    """The disks of workloads are left out, as they are the apps' own. So is restic's cache.
+
+    That has some files for each snapshot in the repository, and loses them with it.
+    """
     disks = ("-path", f"{node.folder}/workloads/*/disk", "-prune", "-o")
-    return _count_lines(node, "find", node.folder, "/run", *disks, "-print")
+    caches = ("-path", f"{node.folder}/pool/*/cache", "-prune", "-o")
+    return _count_lines(node, "find", node.folder, "/run", *disks, *caches, "-print")
 
 
 def _count_kibibytes(node):
-    """Those of the node's own records and of podman's database, without logs and disks."""
-    others = [f"--exclude={name}" for name in ("*.img", "disk", "images", "logs")]
+    """Those of the node's own records and of podman's database, without logs, disks and restic's cache."""
+    others = [f"--exclude={name}" for name in ("*.img", "disk", "images", "logs", "cache")]
     return int(node.run("du", "--summarize", "--apparent-size", *others, node.folder, check=False).split()[0])
 
 
