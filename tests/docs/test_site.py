@@ -59,9 +59,10 @@ def test_the_search_has_the_guide_among_its_first_results(open_page, address, wo
 
 
 def test_links_that_leave_the_manual_stay_on_the_site(open_page, address):
-    page = open_page(address, "docs/practice/", **PHONE)
-    page.get_by_role("link", name="install the package").click()
-    page.wait_for_url(f"{address}#install")
+    page = open_page(address, "docs/upgrading/", **PHONE)
+    page.get_by_role("article").get_by_role("link", name="changelog").first.click()
+    page.wait_for_url(f"{address}CHANGELOG/")
+    page.goto(address)
     page.get_by_role("link", name="sign_farmer", exact=True).click()
     expect(page.get_by_role("article")).to_contain_text("class SignFarmer")
     assert page.evaluate("document.documentElement.scrollWidth") <= PHONE["viewport"]["width"]
