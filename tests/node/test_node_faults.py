@@ -104,12 +104,14 @@ def test_all_runs_again_with_its_data_after_a_restart_of_the_machine(here, node,
     assert seen == {"ok"}
 
 
-def test_a_container_runs_again_after_a_power_cut_has_emptied_the_files_of_its_new_layer(here, node, shop):
+@pytest.mark.parametrize("is_empty", [True, False], ids=["empty", "full of zeros"])
+def test_a_container_runs_again_after_a_power_cut_has_torn_the_files_of_its_new_layer(here, node, shop, is_empty):
     here.wait(shop())
     until(lambda: starts(node) == 1, "the first start")
     upper = node.podman("inspect", "--format", "{{.GraphDriver.Data.UpperDir}}", node.podman("ps", "--quiet"))
     layer = Path(upper).parent
-    node.run("truncate", "--size", 0, layer / "link", layer / "lower")
+    for file in map(node.path, (layer / "link", layer / "lower")):
+        file.write_bytes(b"" if is_empty else bytes(file.stat().st_size))
     node.reboot().start_agent()
     until(lambda: starts(node) == 2, "the second start")
 
