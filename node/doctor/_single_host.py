@@ -11,7 +11,7 @@ from ...address import DEFAULT_PORT, is_loopback
 from ...host import Check, State
 from ..gateway._caddy import is_own_address, port_problem
 from ..gateway._dns import NoAnswer, ipv6_addresses, look_up
-from ..network._resolvers import choose_resolver, find_silent, list_resolvers
+from ..network._resolvers import choose_resolver, find_silent, list_candidates
 from ..ssh import check_port
 from ..system._loop_disks import GIB
 from ._space import nearest_existing
@@ -62,8 +62,8 @@ def _ask_name_server(name: str) -> list[str]:
     """Return the A records that others get. systemd-resolved answers for the machine's own name from /etc/hosts."""
     from dns import exception, resolver  # only a server has this library
 
-    resolvers = list_resolvers()
-    address = choose_resolver(resolvers, find_silent(resolvers)) or "127.0.0.1"
+    resolvers = list_candidates()
+    address = choose_resolver(resolvers, find_silent(resolvers))
     try:
         return [record.to_text() for record in resolver.resolve_at(address, f"{name}.", "A")]
     except (resolver.NXDOMAIN, resolver.NoAnswer):

@@ -16,7 +16,7 @@ from ._lan import HOST_VETH_PREFIX
 from ._resolvers import list_resolvers
 
 HOST_GATEWAY = CONTAINER_RESOLVER  # with DNAT, the host need not have this address
-HOST_ADDRESSES = ("169.254.0.1", "169.254.119.109")  # routed guests of Incus and LXD have the first as their router
+HOST_ADDRESSES = (HOST_GATEWAY, "169.254.119.109")  # routed guests of Incus and LXD have the first as their router
 EGRESS_POOLS = (IPv4Network("198.18.0.0/16"), IPv4Network("240.119.0.0/16"))  # reserved by RFC 2544 and RFC 1112
 
 _MIN_PREFIX = 15  # a wider route is not about these ranges

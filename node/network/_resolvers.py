@@ -40,7 +40,7 @@ class NameWatch:
                 return
 
 
-def list_candidates(nameserver: str) -> list[str]:
+def list_candidates(nameserver: str = "") -> list[str]:
     """Return the name servers that containers can get. ``nameserver`` is that option of the node."""
     return [nameserver] if nameserver else list_resolvers() or ["127.0.0.1"]
 
