@@ -13,11 +13,11 @@ _NOUNS = {"interactive": "the option “interactive”"}
 
 def warnings_in(page: PageRequest, case: Case, until: int = 0) -> list[str]:
     """Return the warnings of a reservation, which need not be stored yet. ``until`` is an end to extend it to."""
-    return warnings_for(page.site.context, case, _OfPages(page, case), until)
+    return warnings_for(page.site.context, case, PageWording(page, case), until)
 
 
 @dataclass
-class _OfPages(Wording):
+class PageWording(Wording):
     """The nouns and names for the page of one app."""
 
     page: PageRequest

@@ -58,7 +58,7 @@ def test_the_list_of_apps_does_not_call_one_with_an_open_port_private(submit):
 def test_a_port_that_another_program_has_taken_waits_for_her(new_world, submit):
     report_git(new_world, taken_ports=[["222/tcp", "<b>sshd"]])
     for path in ("/apps", "/reservations/1"):
-        assert "has lost its port 222/tcp, as the program <b>sshd listens there" in submit(path)
+        assert "Service git has lost its port 222/tcp, as the program <b>sshd listens there" in submit(path)
     assert "has lost an open port" in submit("/now")
 
 
