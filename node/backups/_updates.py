@@ -103,6 +103,8 @@ def find_failed_update(app: App) -> int:
 
 def _find_failed_update(app: App, gwid: str, *, forgiven: int = 1) -> int:
     """Return the revision of a service's failed update, or 0. A lasting run makes up for ``forgiven`` crashes."""
+    if gwid not in _list_updated(app):  # each round asks this for each workload, and `list_users` looks at all of them
+        return 0
     tasks = [task for task in app.list_users() if task.workload.gwid == gwid]
     if update := app.state.updates.get(gwid):
         revision = update.revision
