@@ -159,7 +159,18 @@ def _warn_of_logs(connection: client.SshConnection, source: str, copy: Path | No
         with suppress(OSError), copy.open("rb") as file:
             has_logs = is_database(source, file.read(DATABASE_HEAD))
     for suffix in LOG_SUFFIXES if has_logs else ():
-        with suppress(WorkloadManagerError, tarfile.TarError):  # there is no such log, or the node does not tell
-            if apps.fetch_file(connection, source + suffix)[0].size:
-                warning = f"the log {printable(source + suffix)} is not copied, so the copy may lack rows"
-                sys.stderr.write(f"Warning: {warning}. For all of them, stop the service, and copy both files.\n")
+        log = source + suffix
+        try:
+            member, _ = apps.fetch_file(connection, log)
+        except NotFound:
+            continue
+        except (WorkloadManagerError, tarfile.TarError):
+            _warn_of_missing_rows(f"the node has not said whether {printable(source)} has a log")
+            return
+        if member.size:
+            _warn_of_missing_rows(f"the log {printable(log)} is not copied")
+
+
+def _warn_of_missing_rows(cause: str) -> None:
+    advice = "For all of them, stop the service, and copy both files."
+    sys.stderr.write(f"Warning: {cause}, so the copy may lack rows. {advice}\n")

@@ -653,14 +653,22 @@ def test_cp_warns_if_it_leaves_the_log_of_a_database_behind(grid):
     assert "Warning" not in notes.type("cp web:/app/. all")
     notes.inside("web", "sqlite3", "/app/closed.db", "create table rows (text)")
     assert "Warning" not in notes.type("cp web:/app/closed.db .")
+    block_export(notes, "/app/closed.db-wal")
+    assert "has not said whether /app/closed.db has a log" in notes.type("cp web:/app/closed.db .")
     notes.type("stop --yes")
     assert warning in notes.type("cp web:/app/rows saved")
     notes.type("cp web:/app/rows-wal saved-wal")
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("is_late", [False, True], ids=["in time", "after the up"])
-def test_the_way_in_the_plan_brings_a_database_with_its_log_into_the_volume_of_its_folder(grid, is_late):
+def block_export(notes, path):
+    """Put a socket at a path of her only container. No archive can hold one, so the node sends nothing about it."""
+    pid = notes.node.podman("ps", "--format", "{{.Pid}}")
+    bind = "import socket, sys; socket.socket(socket.AF_UNIX).bind(sys.argv[1])"
+    notes.node.run("nsenter", "--user", "--target", pid, "/usr/bin/python3", "-c", bind, f"/proc/{pid}/root{path}")
+
+
+def prepare_folder_in_place_of_file(grid):
+    """Return her app with a mounted database. Her file already mounts the folder of that instead."""
     notes = Notes(grid(0))
     notes.grid.registry.push("example/rows:3", application("sqlite").but(Volumes={"/app": {}}))
     notes.describe("web", image="rows:3")
@@ -669,22 +677,31 @@ def test_the_way_in_the_plan_brings_a_database_with_its_log_into_the_volume_of_i
     assert "beside a mounted file" not in notes.type("ps")
     notes.inside("web", "mkdir", "/app/uploads")
     until(lambda: "keeps /app/uploads beside a mounted file" in notes.type("ps"), "the warning")
-
     notes.describe_other("web", "rows write /app/app.db wal", ["./db:/app"], "rows:3")
-    if is_late:
-        late = re.search(r"begin with: (.*)\.", notes.type("up --dry-run"))[1]
-        compose = notes.home / "compose.yaml"
-        compose.write_text(compose.read_text().replace("user: '1000'", "user: '0'"))  # or the update would fail
-        notes.type("up --yes")
-        assert notes.list_rows("web").isdisjoint(notes.acknowledged["web"])
-        notes.type(f"{late} --yes")
+    return notes
+
+
+@pytest.mark.long
+def test_the_way_in_the_plan_brings_a_database_with_its_log_into_the_volume_of_its_folder_and_out_again(grid):
+    notes = prepare_folder_in_place_of_file(grid)
     follow_way_along(notes)
-    if not is_late:
-        notes.describe("web", image="rows:3", file="./other.db", mounts=["./db:/app"])
-        follow_way_along(notes)
-        notes.describe("web", image="rows:3", file="./other.db")
-        notes.type("up --yes --force-recreate")
-        notes.check_printed()
+    notes.describe("web", image="rows:3", file="./other.db", mounts=["./db:/app"])
+    follow_way_along(notes)
+    notes.describe("web", image="rows:3", file="./other.db")
+    notes.type("up --yes --force-recreate")
+    notes.check_printed()
+
+
+@pytest.mark.long
+def test_the_way_in_the_plan_still_brings_a_database_after_an_up_that_has_left_it_behind(grid):
+    notes = prepare_folder_in_place_of_file(grid)
+    first_step = re.search(r"begin with: (.*)\.", notes.type("up --dry-run"))[1]
+    compose = notes.home / "compose.yaml"
+    compose.write_text(compose.read_text().replace("user: '1000'", "user: '0'"))  # or the update would fail
+    notes.type("up --yes")
+    assert notes.list_rows("web").isdisjoint(notes.acknowledged["web"])
+    notes.type(f"{first_step} --yes")
+    follow_way_along(notes)
 
 
 def follow_way_along(notes):
