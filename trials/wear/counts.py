@@ -1,6 +1,7 @@
 """Counts what a real node and its agent hold."""
 
 import re
+from collections import Counter
 from pathlib import Path
 
 
@@ -13,14 +14,19 @@ def _read_status(node, field):
     return int(re.search(rf"{field}:\s+([0-9]+)", status)[1])
 
 
-def _count_files(node):
-    """The disks of workloads are left out, as they are the apps' own. So is restic's cache.
+def list_files(node):
+    """Return the paths of its files. The disks of workloads are left out, as they are the apps' own.
 
-    That has some files for each snapshot in the repository, and loses them with it.
+    So is restic's cache, which has some files for each snapshot in the repository, and loses them with it.
     """
     disks = ("-path", f"{node.folder}/workloads/*/disk", "-prune", "-o")
     caches = ("-path", f"{node.folder}/pool/*/cache", "-prune", "-o")
-    return _count_lines(node, "find", node.folder, "/run", *disks, *caches, "-print")
+    return node.run("find", node.folder, "/run", *disks, *caches, "-print", check=False).splitlines()
+
+
+def count_kinds(paths):
+    """Return how many paths there are of each kind. Paths of one kind differ only in their numbers and ids."""
+    return Counter(re.sub(r"[0-9a-f]{8,}|[0-9]+", "N", path) for path in paths)
 
 
 def _count_kibibytes(node):
@@ -54,7 +60,7 @@ def count_all(node):
     """Return each count by its name."""
     connections = _count_connections(node)
     return {
-        "files": _count_files(node),
+        "files": len(list_files(node)),
         "KiB of records": _count_kibibytes(node),
         "mounts": len(Path(f"/proc/{node.pid}/mounts").read_text().splitlines()),
         "loop devices": len(node.disks()),

@@ -9,7 +9,7 @@ from support.machines.images import busybox
 from support.machines.node_grids import grid, podman
 from support.machines.real_node import Revisions, shell
 from support.waiting import until
-from wear.counts import count_all, read_memory
+from wear.counts import count_all, count_kinds, list_files, read_memory
 
 from workloadmanager.client import SshConnection, ssh_protocol
 from workloadmanager.signing import seal
@@ -131,8 +131,10 @@ def test_nothing_that_a_node_holds_grows_with_its_use(grid, amount):
     shop = Shop(here)
     wear(writer, shop, range(WARM_UP))
     before = count_at_rest(shop.node)
+    kinds_before = count_kinds(list_files(shop.node))
     wear(writer, shop, range(WARM_UP, WARM_UP + amount["wear_rounds"]))
     after = count_at_rest(shop.node)
     print(before, after, sep="\n")
+    print("more files of these kinds:", dict(count_kinds(list_files(shop.node)) - kinds_before))
     grown = {name: after[name] - before[name] for name in before}
     assert {name: growth for name, growth in grown.items() if growth > BOUNDS.get(name, 0)} == {}
