@@ -2,16 +2,16 @@
 
 podman keeps a session, with its files in the space for images, if it is killed meanwhile. Version 4.3 also
 keeps one whose program cannot start. No caller can clean up after itself, as podman does not tell it the session's id.
+A command that outlives its container leaves that one's lock file instead (`_podman_locks`).
 """
 
 import logging
-import os
 import threading
 from collections.abc import Collection
-from contextlib import suppress
-from pathlib import Path
 
 from ..errors import in_words
+from ._podman_locks import remove_unused_locks
+from .system._podman import list_commands
 from .system._podman_storage import ExecSession, Storage
 
 logger = logging.getLogger(__name__)
@@ -28,8 +28,9 @@ class SessionSweeper:
         self._suspects: set[str] | None = None  # the containers that had sessions at the last look; at first, all
 
     def run(self, closed: threading.Event, interval: float) -> None:
-        """Remove abandoned sessions until ``closed`` is set."""
+        """Remove abandoned sessions and locks until ``closed`` is set."""
         while not closed.wait(interval):
+            self._remove_locks()
             try:
                 for session in self._find_abandoned():
                     if closed.wait(_PAUSE):
@@ -38,10 +39,16 @@ class SessionSweeper:
             except (OSError, RuntimeError, ValueError) as error:
                 logger.warning("the sessions of podman could not be listed: %s", in_words(error))
 
+    def _remove_locks(self) -> None:
+        try:
+            remove_unused_locks(self._storage)
+        except (OSError, RuntimeError, ValueError) as error:  # podman is busy, or a container has just gone
+            logger.debug("the locks of podman stay: %s", error)
+
     def _find_abandoned(self) -> list[ExecSession]:
         sessions = self._storage.list_exec_sessions(self._suspects)
         self._suspects = {session.container_id for session in sessions}
-        clients = _list_clients() if sessions else {}  # after the sessions, so that none of their owners is missed
+        clients = list_commands("exec") if sessions else {}  # after the sessions, so that no owner is missed
         earlier = self._possible_owners
         self._possible_owners = {}
         for session in sessions:
@@ -54,17 +61,6 @@ class SessionSweeper:
             self._storage.remove_exec_session(session)
         except (OSError, RuntimeError) as error:  # its program still runs, or its container has just gone
             logger.debug("a session of %s stays: %s", session.container_name, error)
-
-
-def _list_clients() -> dict[int, list[str]]:
-    """Return the command line of each ``podman exec`` by its PID."""
-    clients = {}
-    for process in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError):  # it has ended
-            words = os.fsdecode((process / "cmdline").read_bytes()).split("\0")
-            if "exec" in words and "podman" in Path(words[0]).name:
-                clients[int(process.name)] = words
-    return clients
 
 
 def _names_container(words: Collection[str], session: ExecSession) -> bool:

@@ -1,7 +1,11 @@
-"""Health checks that fail, hang or are cut off leave nothing on a node."""
+"""Health checks and commands that fail, hang or are cut off leave neither sessions nor locks on a node."""
 
+import fcntl
 import os
 import shutil
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 from support.machines.forks import COMMAND
@@ -78,6 +82,61 @@ def list_processes(node):
     return [line for line in node.run("ps", "-e", "-ww", "-o", "args=").splitlines() if "sleep 777" in line]
 
 
+def locate_locks(node):
+    (folder,) = node.path("/run/workloadmanager").glob("*/tmp/locks")
+    return folder
+
+
+def list_locks(node):
+    """Return the name and the inode of each lock file."""
+    return {(entry.name, entry.inode()) for entry in os.scandir(locate_locks(node))}
+
+
+def plant_lock(node, number):
+    lock = locate_locks(node) / str(number)
+    lock.touch()
+    return lock
+
+
+def await_whole_round(node):
+    """Wait until the node has twice removed the folder of an abandoned session."""
+    container = next(node.path(node.folder / "podman/images/storage/overlay-containers").glob("*/userdata"))
+    session = container / ("0" * 64)
+    for _ in range(2):
+        session.mkdir()
+        until(lambda: not session.exists(), "a round")
+
+
+@contextmanager
+def slow_command(here, reservation):
+    """Run a command in a container. Its podman learns that it has ended only after the block."""
+    (node,) = here.nodes
+    name = node.podman("ps", "--filter", f"name=^wm-{reservation.id}-1-", "--format", "{{.Names}}")
+    with ThreadPoolExecutor() as threads:
+        threads.submit(node.podman_as_farmer, "exec", name, "sh", "-c", "touch /tmp/slow; sleep 600", check=False)
+        until(lambda: "slow" in here.inside(reservation, 1, "ls /tmp"), "the command")
+        pid = node.run("pgrep", "--full", f"^[^ ]*podman exec {name}")
+        node.run("kill", "-STOP", pid)
+        try:
+            yield
+        finally:
+            node.run("kill", "-CONT", pid)
+
+
+@contextmanager
+def slow_creation(node):
+    """Run a ``podman create`` that waits for its variables during the block, and then fails."""
+    image = node.podman("images", "--quiet").split()[0]
+    pipe = node.folder / "variables"
+    os.mkfifo(node.path(pipe))
+    with ThreadPoolExecutor() as threads, node.path(pipe).open("r+b", buffering=0) as variables:
+        threads.submit(node.podman, "create", "--env-file", pipe, image, "true", check=False)
+        until(lambda: node.run("pgrep", "--full", "^[^ ]*podman create", check=False), "the command")
+        yield
+        variables.write(b"=without a name\n")
+    node.path(pipe).unlink()
+
+
 def test_a_thousand_failing_and_a_hundred_hanging_health_checks_leave_nothing_behind(grid):
     here = grid(0)
     node = add_node(here)
@@ -140,3 +199,47 @@ def test_a_health_check_has_the_user_variables_folder_rights_and_limits_of_its_c
     of_check = here.inside(reservation, 1, "cat /tmp/of-check")
     assert of_check == here.inside(reservation, 1, "cat /tmp/of-program")
     assert all(fact in of_check for fact in ("1000\n50 60\n", "/etc", "green", "Seccomp:\t2")), of_check
+
+
+def test_a_command_that_outlives_its_container_leaves_no_lock_and_other_containers_keep_theirs(here, launch):
+    (node,) = here.nodes
+    here.wait(launch())
+    before = list_locks(node)
+    reservation = here.wait(launch())
+    with slow_command(here, reservation):
+        here.delete(reservation)
+    await_whole_round(node)
+    assert list_locks(node) == before
+
+
+def test_a_lock_stays_while_a_process_holds_it(here, launch):
+    (node,) = here.nodes
+    here.wait(launch())
+    held = locate_locks(node) / "70"
+    with (locate_locks(node).parent / "new").open("w") as stream:
+        fcntl.lockf(stream, fcntl.LOCK_EX)
+        Path(stream.name).rename(held)
+        free = plant_lock(node, 71)
+        await_whole_round(node)
+        assert (held.exists(), free.exists()) == (True, False)
+    until(lambda: not held.exists(), "the removal of the lock")
+
+
+def test_a_lock_stays_while_it_may_be_that_of_a_new_container(here, launch):
+    (node,) = here.nodes
+    here.wait(launch())
+    with slow_creation(node):
+        lock = plant_lock(node, 70)
+        await_whole_round(node)
+        assert lock.exists()
+    until(lambda: not lock.exists(), "the removal of the lock")
+
+
+def test_a_volume_that_the_farmer_has_made_keeps_its_lock(here, launch):
+    (node,) = here.nodes
+    here.wait(launch())
+    node.podman("volume", "create", "farmers")
+    before = list_locks(node)
+    await_whole_round(node)
+    assert list_locks(node) == before
+    node.podman("volume", "rm", "farmers")
