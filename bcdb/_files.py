@@ -203,7 +203,7 @@ def remove_unfinished(directory: Path) -> None:
 def made_beside(target: Path) -> Iterator[Path]:
     """Create a staging folder for a block, then rename it to ``target``. Leftovers of killed processes are removed."""
     require_folder(target)
-    staging = target.parent / f".{target.name}.{_UNFINISHED}"
+    staging = _locate_staging(target)
     try:
         if not (path_exists(target.parent) and target.parent.is_dir()):
             raise InputError(f"there is no folder {target.parent}; make it, or name another path")
@@ -225,6 +225,17 @@ def made_beside(target: Path) -> Iterator[Path]:
         with suppress(OSError):
             _refuse_taken(target)
         raise Unavailable(f"{target} cannot be written: {error.strerror}") from error
+
+
+def remove_unfinished_beside(target: Path) -> None:
+    """Remove the staging folder that a killed process left beside ``target``. One that is in use stays."""
+    staging = _locate_staging(target)
+    with suppress(OSError, Conflict), locked(staging, exclusive=True, timeout=0):
+        shutil.rmtree(staging)
+
+
+def _locate_staging(target: Path) -> Path:
+    return target.parent / f".{target.name}.{_UNFINISHED}"
 
 
 def _refuse_taken(target: Path) -> None:

@@ -12,7 +12,17 @@ from ..common.private_files import new_private_file
 from ..common.words import count
 from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
 from ._backup import Backup, Contents, backed_up, copy_backup, is_backup, read_copy, refuse_problems
-from ._files import DATA_FILE, METADATA_FILE, is_database, locked, made_beside, made_inside, path_exists, require_folder
+from ._files import (
+    DATA_FILE,
+    METADATA_FILE,
+    is_database,
+    locked,
+    made_beside,
+    made_inside,
+    path_exists,
+    remove_unfinished_beside,
+    require_folder,
+)
 from ._lmdb import LmdbView, translated
 from ._lmdb_open import LAYOUT, closed_store, find_earlier_layout, lock_shared, open_exclusively, opened, upgrade_tables
 from ._open import import_postgres, open_store
@@ -115,6 +125,7 @@ def _staging_restore(target: Path, *, replace: bool) -> Iterator[Path]:
         with made_beside(target) as folder:
             yield folder
         return
+    remove_unfinished_beside(target)
     if not replace:
         taken = f"there is something at {target} already; name a new folder, or move that one away"
         raise Conflict(f"{taken}. It is a store, and --replace erases {_describe_entries(target)}")

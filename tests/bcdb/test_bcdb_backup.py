@@ -212,6 +212,28 @@ def test_two_backups_do_not_meet_at_one_place(tmp_path, filled):
     assert left.exists()
 
 
+@pytest.mark.parametrize("replace", [False, True])
+def test_what_a_killed_restore_left_is_removed_by_the_next_also_if_a_store_is_there_now(saved, replace):
+    restore_store(saved / "backup", saved / "restored")
+    left = saved / ".restored.unfinished"
+    (left / "old").mkdir(parents=True)
+    with contextlib.nullcontext() if replace else pytest.raises(Conflict, match="there is something at"):
+        restore_store(saved / "backup", saved / "restored", replace=replace)
+    assert not left.exists()
+
+
+def test_a_refused_restore_leaves_the_folder_of_one_that_still_runs(saved):
+    restore_store(saved / "backup", saved / "restored")
+    left = saved / ".restored.unfinished"
+    left.mkdir()
+    descriptor = os.open(left, os.O_RDONLY)
+    fcntl.flock(descriptor, fcntl.LOCK_EX)
+    with pytest.raises(Conflict, match="there is something at"):
+        restore_store(saved / "backup", saved / "restored")
+    os.close(descriptor)
+    assert left.exists()
+
+
 @pytest.mark.parametrize("source", ["backup", "archive"])
 def test_what_was_saved_becomes_a_store(saved, source):
     """It holds the same, is for its owner alone, and skips many ids; what was saved stays as it is."""
