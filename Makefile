@@ -18,7 +18,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-web demo-gedis shell install test lint types format stubs docs site clean
 .PHONY: ci processes gevent browsers sweeps nodes trials readme
-.PHONY: release machine failover threebot lowest newest compatibility record-surface last-release released
+.PHONY: release machine failover threebot lowest newest
 .PHONY: long-tests long-others long-nodes short-fuzz kernel bench long explore crash costs data soak fuzz mutants coverage
 
 # It shows the targets with ## on their line.
@@ -117,7 +117,7 @@ readme: install
 	$(STORIES) -m "not long" trials/machine $(ARGUMENTS)
 
 release:  ## run the checks of a release, which take about an hour; after a failure, it goes on there; as root
-	@CI=true $(PARTS) ci machine failover threebot lowest newest compatibility
+	@CI=true $(PARTS) ci machine failover threebot lowest newest
 
 # Set up a single host, a home server, a node and a server, each on a whole Debian 13 machine; as root.
 machine: install
@@ -151,17 +151,6 @@ newest: $(BIN)/python
 	$(VENV)/newest/bin/python $(PIP) --upgrade --upgrade-strategy eager '.[all,test]' && rm -rf build *.egg-info
 	$(VENV)/newest/bin/pytest -n $(MORE_WORKERS) --dist worksteal -m "not browser and not node and not sweep" $(filter-out tests/cli/%,$(LIBRARY_TESTS)) tests/cli $(ARGUMENTS)
 	TEST_DEBIAN=testing XDG_CACHE_HOME=$(abspath $(VENV)/newest/cache) $(VENV)/newest/bin/pytest --verbose $(NEWEST_STORY) $(ARGUMENTS)
-
-compatibility: install  ## run the quick tests of the last release against this code
-	$(BIN)/python scripts/run_released_tests.py -n $(MORE_WORKERS) --dist worksteal -m "$(QUICK)" $(ARGUMENTS)
-
-# Add what this version offers to tests/released.txt, at a release.
-record-surface: install
-	$(BIN)/python tests/support/surface.py
-
-# Earlier names of two targets.
-last-release: compatibility
-released: record-surface
 
 long-tests: install  ## run the tests that take too long for CI; after a failure, it goes on there
 	@$(PARTS) long-nodes --beside long-others --beside short-fuzz --made install

@@ -126,7 +126,6 @@ class _Snapshot(Collector):
         yield _histogram("transaction_seconds", help_text, "", [(figures.transactions, "")])
         help_text = "Seconds of a transaction that its commit to the disk took."
         yield _histogram("commit_seconds", help_text, "", [(figures.commits, "")])
-        yield _gauge("store_late_reservations", "Deprecated: always 0.", 0)
         yield _counter("commit_failures", "Transactions that the disk refused.", figures.failed)
         if file.most:
             yield _gauge("store_size_bytes", "The size of the file.", file.size)

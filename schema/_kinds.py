@@ -15,7 +15,6 @@ from typing import Annotated, Any, cast
 
 from msgspec import UNSET, Meta, UnsetType
 
-from ..common.released import with_released
 from ._conversion import (
     Conversion,
     Refusal,
@@ -51,7 +50,6 @@ def show_unchanged(value: Value) -> Value:
     return value
 
 
-@with_released
 @dataclass(eq=False)
 class Kind:
     """The type of a property: which values it accepts, and how it stores and shows them."""

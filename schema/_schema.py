@@ -12,7 +12,6 @@ from typing import Any, Literal, TypeVar
 import msgpack  # type: ignore[import-untyped]  # the library carries no types
 import msgspec
 
-from ..common.released import with_released
 from ..errors import InputError
 from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, check_size, closest_field, field_name, shown
 from ._kinds import ID, Kind, run_hook, show_unchanged
@@ -27,7 +26,6 @@ _DUMP_ERRORS = (msgspec.MsgspecError, TypeError, ValueError, OverflowError, Attr
 _Dump = TypeVar("_Dump", dict[str, Any], str, bytes)
 
 
-@with_released
 @dataclass(kw_only=True, eq=False, repr=False)
 class Schema:
     """One version of a schema. `Registry` creates them.

@@ -86,12 +86,6 @@ def explained_values(module: ModuleType) -> dict[str, str]:
     return found
 
 
-def is_alias(module: ModuleType, name: str) -> bool:
-    """Return whether a name is a second one for a class or a function that the module offers under its own name."""
-    own_name = getattr(getattr(module, name), "__name__", name)
-    return own_name != name and own_name in module.__all__
-
-
 def list_modules(introduction: str, purposes: dict[str, str]) -> str:
     """Return a table of some modules, with links to their sections."""
     lines = [introduction, "", "| module | use it to |", "|---|---|"]
@@ -111,8 +105,6 @@ def section(name: str) -> str:
     rows = []
     for public in sorted(module.__all__):
         offered = getattr(module, public)
-        if getattr(offered, "__module__", "").endswith(".released") or is_alias(module, public):
-            continue  # the names of earlier versions are not listed
         own = values.get(public) or (offered.__doc__ if callable(offered) and get_origin(offered) is None else "")
         rows.append(f"| `{public}` | {first_sentence(own or '')} |")
     lines = [

@@ -20,7 +20,6 @@ from ..bcdb import is_folder
 from ..common.configuration import OPTIONS, Configuration, Option, resolved
 from ..common.extras import require_library
 from ..common.private_files import is_open_to_others
-from ..common.released import with_released
 from ..directory._preferences import address_for
 from ..errors import Conflict, InputError, NotFound, Problem, Unavailable, WorkloadManagerError
 from ..host import TomlFile, default_path, folder_at, read_fields, read_manifest, read_settings
@@ -102,7 +101,6 @@ def _validate(option: Option | None, value: object) -> tuple[str, str] | None:
     return None
 
 
-@with_released
 class Checked(NamedTuple):
     """A configuration that passed `check`."""
 

@@ -12,12 +12,6 @@ pytestmark = pytest.mark.process
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 MAKEFILE = "first second third:\n\ttest ! -e $@.broken\n"
-OLD_TESTS = """import pytest
-from json import _decode as decode
-def test_good(): assert decode("1") == 1
-def test_changed(): assert False
-"""
-MOVED = '[moved]\n"import _decode" = "import loads"\n'
 
 
 def run(folder, *argv):
@@ -87,50 +81,3 @@ def test_a_module_runs_again_until_all_its_tests_pass_in_one_run(tmp_path, worke
     assert run_tests(first=1, second=0) == ["alone", "one", "two"]
     assert run_tests(first=0, second=1) == ["one", "two"]
     assert run_tests(first=1, second=1) == ["one", "two"]
-
-
-def run_released_tests(folder, settings, **modules):
-    """Release some modules of tests, and run them when they are gone from the checkout."""
-    (folder / "tests").mkdir()
-    for name, text in modules.items():
-        (folder / f"tests/{name}.py").write_text(text)
-    commit = "git -c user.name=test -c user.email=test@example.org commit --no-gpg-sign --message release"
-    assert run(folder, "sh", "-ec", f"git init; git add .; {commit}; rm tests/*")[0] == 0
-    (folder / "tests/last_release.toml").write_text(f'commit = "HEAD"\n{settings}')
-    return run(folder, sys.executable, REPOSITORY / "scripts/run_released_tests.py")
-
-
-def test_released_tests_find_moved_names_and_may_fail_for_a_listed_reason(tmp_path):
-    settings = f'{MOVED}[failures]\n"test_old::test_changed" = "It was wrong."'
-    status, printed = run_released_tests(tmp_path, settings, test_old=OLD_TESTS)
-    assert status == 0, printed
-    assert "It was wrong." in printed
-
-
-def test_released_tests_find_moved_names_in_the_trials_that_they_import(tmp_path):
-    (tmp_path / "trials").mkdir()
-    (tmp_path / "trials/target.py").write_text("from json import _decode as decode\n")
-    tests = 'import runpy\ndef test_target(): runpy.run_path("trials/target.py")\n'
-    status, printed = run_released_tests(tmp_path, f"{MOVED}[failures]", test_old=tests)
-    assert status == 0, printed
-
-
-def test_a_released_test_counts_if_it_fails_or_cannot_start_and_so_does_an_outdated_reason(tmp_path):
-    settings = f'{MOVED}[failures]\n"test_old::test_good" = "Outdated."\n"test_old::test_lacking" = "No excuse."'
-    tests = f"{OLD_TESTS}def test_lacking(fixture): pass\ndef test_skipped(): pytest.skip()\n"
-    status, printed = run_released_tests(tmp_path, settings, test_old=tests, test_lost="import json._lost")
-    assert status == 1
-    assert re.findall(r"(?m)^(did not run|did not fail|failed)\b.*\btest_(\w+)$", printed) == [
-        ("did not run", "lost"),
-        ("did not run", "lacking"),
-        ("did not run", "skipped"),
-        ("failed", "changed"),
-        ("did not fail", "good"),
-        ("did not fail", "lacking"),
-    ]
-
-
-def test_released_tests_fail_if_none_of_them_can_start(tmp_path):
-    status, printed = run_released_tests(tmp_path, "[moved]\n[failures]", conftest="import json._lost")
-    assert status == 1
-    assert "The tests did not run" in printed

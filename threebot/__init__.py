@@ -1,7 +1,7 @@
 """What programs use to embed a workload manager, as in a 3Bot: its start, its handle, packages and health.
 
 ``docs/embedding.md`` shows how a program uses it, ``docs/reference/server.md`` how it is run. The code is in ``host/``
-and ``launcher.py``. The other modules of this folder are old import paths.
+and ``launcher.py``.
 """
 
 from ..directory import Directory, Phonebook

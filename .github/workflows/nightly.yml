@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [long-tests, machine, kernel, failover, threebot, lowest, newest, compatibility]
+        target: [long-tests, machine, kernel, failover, threebot, lowest, newest]
     runs-on: ubuntu-latest
     timeout-minutes: 150
     steps:

@@ -9,7 +9,6 @@ from typing import Any, Protocol, TypeVar, cast
 from msgspec.structs import replace
 
 from ...bcdb import Store, Timekeeper
-from ...common.released import warn, with_released
 from ...errors import NotFound, WorkloadManagerError
 from ...models.documents import Farm, Node, User
 from ...rules import AcceptRule, Availability, Hardware, KnownEntries, Settings, Tariff, node_key
@@ -69,11 +68,6 @@ class ManyNodes(Directory, Protocol):
         """Return the prices of the nodes' farms, by node id. Free nodes are absent."""
 
 
-def no_hook(_deadline: int) -> None:
-    """Ignore a deadline."""
-
-
-@with_released
 @dataclass(slots=True)
 class Context:
     """What the host provides to all calls. All actors share one context, from many threads."""
@@ -84,7 +78,6 @@ class Context:
     directory: Directory
     clock: Callable[[], int]  # returns the current Unix time
     settings: Settings = field(default_factory=Settings)
-    deadline_hook: Callable[[int], None] = no_hook  # deprecated: is called with the next deadline after a change
     timekeeper: Timekeeper | None = None  # follows the system's clock; None for a clock that is always right
     meters: Meters = field(default_factory=Meters)
     feed: Feed = field(default_factory=Feed)  # the host connects it to the store
@@ -96,8 +89,6 @@ class Context:
     def __post_init__(self) -> None:
         self.documents = Documents(self.registry)
         self.tasks = Tasks(self.documents)
-        if self.deadline_hook is not no_hook:
-            warn("deadline_hook", "Store.listen", 3)
 
     @property
     def namespace(self) -> str:

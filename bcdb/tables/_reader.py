@@ -5,7 +5,6 @@ import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import cycle, islice
 
-from ...common.released import with_released
 from ...errors import InputError, Internal
 from . import _keys as keys
 from ._mailbox import Mailbox
@@ -16,7 +15,6 @@ from ._view import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, S
 _log = logging.getLogger(__name__)
 
 
-@with_released
 class Reader:
     """A snapshot of the store, taken when the reader was opened.
 

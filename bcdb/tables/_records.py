@@ -8,7 +8,6 @@ from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
-from ...common.released import with_released
 from ...errors import InputError, Internal
 
 T = TypeVar("T")
@@ -178,10 +177,6 @@ class StoreSize(NamedTuple):
     readers: int = 0  # how many views are open, in all processes
 
 
-Room = StoreSize
-"""The released name of `StoreSize`."""
-
-
 class Promise(NamedTuple):
     """A durability guarantee of a database: whether acknowledged changes survive a crash of its machine."""
 
@@ -202,7 +197,6 @@ class WriterFigures:
         self.busy_since = 0.0  # when it began with the current changes, by the same clock; 0 while it is idle
 
 
-@with_released
 class Vitals(msgspec.Struct, frozen=True, kw_only=True):
     """The statistics of a store that are cheap to collect, for health checks and metrics."""
 

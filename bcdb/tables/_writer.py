@@ -27,8 +27,6 @@ Change = Callable[[Transaction], T]
 
 Listener = Callable[[Sequence[tuple[int, bytes]]], object]
 """Receives the history entries of a commit, as ``(reservation id, entry)``, in order."""
-Hear = Listener
-"""The released name of `Listener`."""
 
 WAITING = 10_000  # the default maximum of waiting changes
 _MAX_BATCH_SIZE = 256

@@ -5,7 +5,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ...common.released import with_released
 from ...errors import InputError, printable
 from ...rules import FLIST_ADDRESS, IMAGE_NAME, Resources
 from ._site_syntax import Publication
@@ -29,7 +28,6 @@ class Part(NamedTuple):
     disks: tuple[int, ...] = ()  # the GiB of each volume that can be on SSD or HDD
 
 
-@with_released
 @dataclass(kw_only=True)
 class Container:
     """A container with its volumes."""
@@ -44,7 +42,6 @@ class Container:
     options: Mapping[str, object] = field(default_factory=dict)  # fields of `WorkloadOptions` that are not secret
 
 
-@with_released
 @dataclass(kw_only=True)
 class Requirements:
     """The workloads that a customer asks for, and constraints on their nodes. Storage is in GiB."""

@@ -19,7 +19,6 @@ from typing import Any, NamedTuple
 
 from nacl.public import PrivateKey
 
-from ...common.released import with_released
 from ...errors import Conflict, InputError
 from ...models.documents import Data, NodeEntry
 from ...models.fields import NetworkFields, PeerFields
@@ -41,7 +40,6 @@ LOCAL_NAMES = (".local", ".lan", ".home", ".internal", ".arpa")
 """The suffixes of host names that only resolve in a LAN."""
 
 
-@with_released
 class Network(NamedTuple):
     """A new network."""
 

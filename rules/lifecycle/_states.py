@@ -10,7 +10,6 @@ from typing import Any, TypeAlias, cast
 
 import msgspec
 
-from ...common.released import with_released
 from ...errors import Conflict, PermissionDenied
 from ..reservation._case import Case, Placement, Step, with_fields
 from ..reservation._enums import CATEGORY_OF, NextAction, Purpose, ResultState, WorkloadKind
@@ -301,7 +300,6 @@ Trigger = StrEnum("Trigger", _TRIGGERS)  # type: ignore[misc]  # its members com
 Trigger.__doc__ = "The name of an event in the table of states; ``at once`` for rows that need none."
 
 
-@with_released
 class Row(msgspec.Struct, frozen=True):
     """A line of the table for one of its states."""
 

@@ -5,7 +5,6 @@ from typing import Any, NamedTuple, Self, TypeVar, cast
 
 import msgspec
 
-from ...common.released import with_released
 from ...errors import PermissionDenied
 from ...models.documents import Container, Data, Kubernetes, Network, Reservation, Result, Volume, Zdb
 from ._enums import NextAction, ResultState, WorkloadKind
@@ -130,7 +129,6 @@ class Proposal(msgspec.Struct, frozen=True):
     sites: Sites = ()
 
 
-@with_released
 class Case(msgspec.Struct, frozen=True, gc=False):
     """A reservation, with what the server knows about it. The rules are functions of a case."""
 
@@ -226,10 +224,6 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     def with_terms(self, **terms: object) -> Self:
         """Return a copy with some fields of its terms replaced."""
         return with_fields(self, terms=with_fields(self.terms, **terms))
-
-    # Released names, which go on working.
-    holding = with_reservation
-    agreed_on = with_terms
 
     def with_results(self, results: Mapping[tuple[str, str], Result]) -> Self:
         """Return a copy with other results, in the form that `results` returns."""

@@ -23,7 +23,7 @@ from workloadmanager.signing import Key, sign
 
 __all__ = ["podman", "real_grid"]
 
-DEMO = [*STRICT_PYTHON, "-m", "workloadmanager.threebot.demo", "--gedis", "--simulate"]
+DEMO = [*STRICT_PYTHON, "-m", "workloadmanager", "demo", "--gedis", "--simulate"]
 BARE = [*STRICT_PYTHON, "-c", PROGRAM, "demo", "--simulate"]
 """The first thing that a newcomer tries, where only the package itself is installed."""
 STEPS = (

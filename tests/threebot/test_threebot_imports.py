@@ -13,10 +13,10 @@ UNUSED = {
         "nacl.bindings prompt_toolkit rich sqlite3 tomlkit typer "
         "workloadmanager.cli workloadmanager.client workloadmanager.server"
     ),
-    "from workloadmanager.threebot import gedis, service; assert gedis.Gedis and service.serve": (
+    "from workloadmanager import server; assert server.Gedis and server.serve": (
         "hiredis jinja2 redis starlette uvicorn uvloop"
     ),
-    "from workloadmanager.threebot.cli import main; assert main(['--version']) == 0": "asyncio workloadmanager.server",
+    "from workloadmanager.cli import main; assert main(['--version']) == 0": "asyncio workloadmanager.server",
     "from workloadmanager.cli import main; assert main(['--help']) == 0": (
         "asyncio lmdb nacl prompt_toolkit pykka tomlkit "
         "workloadmanager.actors workloadmanager.bcdb workloadmanager.rules workloadmanager.threebot"

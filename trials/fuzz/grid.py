@@ -3,12 +3,12 @@
 import io
 from pathlib import Path
 
+from workloadmanager import directory
 from workloadmanager.actors import CALLS, Context
 from workloadmanager.bcdb import open_store
 from workloadmanager.models import FOLDER
 from workloadmanager.rules import Settings
 from workloadmanager.schema import Registry
-from workloadmanager.threebot import directory, phonebook
 
 __all__ = ["ALL_CALLS", "NOW", "SECONDS", "FuzzedManager"]
 
@@ -16,7 +16,7 @@ NOW = 1_700_000_000
 SECONDS = 20
 """Seconds after which a missing answer is a failure."""
 
-ALL_CALLS = {**CALLS, **directory.CALLS, **phonebook.CALLS}
+ALL_CALLS = {**CALLS, **directory.CALLS}
 """The actor of every call, by the name of the call."""
 
 ARCHIVE = (Path(__file__).parent / "grid.archive").read_bytes()
@@ -46,7 +46,7 @@ class FuzzedManager:
     def __init__(self):
         self.store = open_store(":memory:")
         self.store.load(io.BytesIO(ARCHIVE))
-        users = phonebook.Phonebook(self.store, REGISTRY)
+        users = directory.Phonebook(self.store, REGISTRY)
         nodes = directory.Directory(self.store, REGISTRY, users, lambda: NOW)
         self.context = Context(self.store, REGISTRY, users, nodes, lambda: NOW, Settings())
         self.actors = Actors(self.context)
