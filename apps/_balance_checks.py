@@ -7,7 +7,7 @@ from decimal import Decimal
 from functools import reduce
 
 from .. import drafts, rules
-from ..errors import NotFound, PermissionDenied
+from ..errors import PermissionDenied
 from ..models.manager import Manager
 from ..models.replies import Balance, ReservationWithStatus, StatusPrice
 from ..rules.money._prices import price_resources
@@ -76,6 +76,6 @@ def _has_node(manager: Manager, app: ReservationWithStatus, farm_id: int, size: 
 
 
 def _list_balances(manager: Manager, tid: int) -> list[Balance]:
-    with suppress(NotFound, PermissionDenied):  # an earlier server has none
+    with suppress(PermissionDenied):
         return manager.balances_list(customer_tid=tid).balances
     return []

@@ -13,7 +13,6 @@ from ..errors import Conflict, InputError
 from ..models.manager import Manager
 from ..rules.hosting._signed_text import read_deleted_logs
 from ..rules.status._database_logs import read_left_logs
-from ..rules.status._workloads import read_phase
 from ._app import find_absent_nodes, is_live, select_own_workloads
 from ._context import Context, list_own_tasks
 from ._guards import find_suspension, refuse_expired, refuse_restore_on_dead_node, require_uploads, warn_of_takeovers
@@ -89,7 +88,7 @@ class Planner:
         checked_ids = {step.workload_id for step in change.dry_run.plan}
         statuses = change.present.reply.status.workloads
         workloads = {rules.parse_gwid(status.workload_id).workload_id: status for status in statuses}
-        waiting_ids = {number for number, workload in workloads.items() if read_phase(workload) == "awaits_upload"}
+        waiting_ids = {number for number, workload in workloads.items() if workload.phase == "awaits_upload"}
         pending_ids = {number for number, workload in workloads.items() if workload.status == "pending"}
         services = version.services.keys() | change.present.current.services.keys()
         steps = [step for step in change.dry_run.plan if step.workload_id in services]
@@ -270,7 +269,7 @@ def _iter_losses(change: drafts.Change) -> Iterator[str]:
         yield f"Volume {volume} is deleted with its data, by a further revision, once nothing mounts it."
     if change.dry_run is None:
         return
-    late = [workload for workload in change.present.reply.status.workloads if read_phase(workload) == "late"]
+    late = [workload for workload in change.present.reply.status.workloads if workload.phase == "late"]
     late_ids = {rules.parse_gwid(workload.workload_id).workload_id for workload in late}
     for step in change.dry_run.plan:
         if step.action == "remove" and step.kind == "volume":

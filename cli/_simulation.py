@@ -5,10 +5,8 @@ from __future__ import annotations
 import hashlib
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 
-from ..errors import InputError, NotFound
 from ._lazy import rules
 
 if TYPE_CHECKING:
@@ -36,14 +34,7 @@ def offer_everything(manager: Manager, node_id: str, gateway: str = "", **offer:
     kinds = list(rules.WorkloadKind.__members__)
     of_options = dict.fromkeys(feature for option, feature in rules.OPTION_FEATURES.items() if option != "folders")
     features = ["options", "networks", "change", *of_options, rules.GRACE_FEATURE, rules.RECOVERY_FEATURE]
-    with suppress(NotFound):  # a server without offers
-        if gateway:
-            manager.nodes_offer(**offer, node_id=node_id, kinds=kinds, features=features, gateway=gateway)
-            return
-        try:
-            manager.nodes_offer(**offer, node_id=node_id, kinds=kinds, features=features)
-        except InputError:  # a server without features
-            manager.nodes_offer(**offer, node_id=node_id, kinds=kinds)
+    manager.nodes_offer(**offer, node_id=node_id, kinds=kinds, features=features, gateway=gateway)
 
 
 def simulated_report(workload: Workload) -> dict[str, Any] | None:

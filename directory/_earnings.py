@@ -48,8 +48,8 @@ class Earnings(NamedTuple):
         """Read the months, and the payments if they are wanted. A time of 0 leaves the period open at that end."""
         page = calls.farms_earnings(farm_id=farm_id, since=since, until=until, limit=0 if with_payments else 1)
         months = page.months
-        held = getattr(page, "held", ())  # an earlier server has no balances
-        payments = list[EarningsPayment](getattr(page, "deposits", ()))
+        held = page.held
+        payments = list[EarningsPayment](page.deposits)
         while with_payments and page.payments:
             payments += page.payments
             cursor = payments[-1].reservation_id + 1

@@ -2,7 +2,6 @@
 
 from dataclasses import dataclass
 
-from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus
 from ..signing import sign
@@ -10,18 +9,10 @@ from .revisions._base import Customer
 
 
 @dataclass(frozen=True)
-class DryRunWithoutStatus:
-    """The dry run of a registration at an older server, which sends no status."""
-
-    reservation: Reservation
-    status: None = None
-
-
-@dataclass(frozen=True)
 class NewOrder:
     """A reservation before it is registered."""
 
-    dry_run: ReservationWithStatus | DryRunWithoutStatus
+    dry_run: ReservationWithStatus
     remarks: list[str]  # notes and warnings for the customer
     metadata: str = ""
 

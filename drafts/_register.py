@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from functools import cached_property
-from typing import Any, TypedDict, Unpack
+from typing import Any
 
 from ..errors import Conflict, InputError, Problem, WorkloadManagerError
 from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..rules import LIVE, is_name, parse_extras
-from ._plan import Plan, plan, refuse_old_server
+from ._plan import Plan, plan
 from .finishing._sources import Sources
 from .inputs._defaults import DATA, compute_payment_deadline
 from .inputs._order_file import MOMENTS, OrderFile
@@ -21,13 +21,6 @@ from .inputs._spec import locating
 from .placement._place import lacks_network, lacks_nodes
 
 _IDEMPOTENCY_KEY_TTL = 32 * 86400  # seconds; servers keep an idempotency key for 30 whole days
-
-
-class _RegisterOptions(TypedDict, total=False):
-    """The arguments of `reservation_register` that older servers refuse."""
-
-    dry_run: bool
-    idempotency_key: str
 
 
 class Order:
@@ -59,8 +52,6 @@ class Order:
         self._spec = read_order_spec(file, self._sources.variables, self._sources.read_file)
         with self._locating():
             self._with_defaults = file.complete()
-            if self._spec.has_options:
-                refuse_old_server(manager, self.customer_tid)
             if problems := [*self._spec.problems, *self._spec.list_missing()]:
                 raise InputError.of(self._add_later_errors(problems))
         who = (self.customer_tid, file.fields.get("metadata"))
@@ -108,12 +99,7 @@ class Order:
         """
         key = "" if self._with_defaults.get("customer_signature") else self.key  # the server recognises the signature
         with self._locating():
-            try:
-                found = self._find_by_key(key)
-            except InputError as error:
-                if once or dry_run or all(problem.path != "dry_run" for problem in error.errors):
-                    raise
-                return self._register(), 0  # a server of version 0.1.0 knows neither of these arguments
+            found = self._find_by_key(key)
             while found is not None and found.next_action not in LIVE:  # an earlier one, which does not run again
                 if not key:
                     state = "being deleted" if found.next_action == "delete" else found.next_action
@@ -134,8 +120,10 @@ class Order:
                 data["expiration_provisioning"] = compute_payment_deadline(self._now, data["expiration_reservation"])
             return self._register(dry_run=dry_run, idempotency_key=key), earlier
 
-    def _register(self, **arguments: Unpack[_RegisterOptions]) -> Reservation:
-        return self._manager.reservation_register(reservation=self.reservation, **arguments)
+    def _register(self, *, dry_run: bool, idempotency_key: str = "") -> Reservation:
+        return self._manager.reservation_register(
+            reservation=self.reservation, dry_run=dry_run, idempotency_key=idempotency_key
+        )
 
     def _find_by_key(self, key: str) -> Reservation | None:
         """Return the reservation registered with an idempotency key; otherwise a dry run of this one, or None.
@@ -208,8 +196,6 @@ class Order:
 
     def _make_plan(self, sources: Sources) -> Plan:
         self._plan = made = plan(self._manager, self._spec, self.customer_tid or 0, sources, self._now)
-        if made.logins:
-            refuse_old_server(self._manager, self.customer_tid)
         if is_name(self._spec.name):
             made.data["name"] = self._spec.name
         self.access = made.access

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Protocol
 
-from ..errors import InputError
 from .calls import CallMethods
 from .documents import FarmEntry, NodeEntry, UserEntry
 
@@ -93,16 +92,5 @@ class CallProxy(CallMethods):
 
 
 def with_current_revision(manager: Manager) -> CallMethods:
-    """Return a proxy whose `reservation_get` and `reservation_list` ask for the data of the current revision.
-
-    Older servers have no revisions, and are asked again without that.
-    """
-
-    def make_call(name: str, arguments: Mapping[str, object]) -> object:
-        method = getattr(manager, name)  # type checkers check the name and the arguments at the proxy
-        try:
-            return method(**arguments, current=True)
-        except InputError:
-            return method(**arguments)
-
-    return CallProxy(make_call)
+    """Return a proxy whose `reservation_get` and `reservation_list` ask for the data of the current revision."""
+    return CallProxy(lambda name, arguments: getattr(manager, name)(**arguments, current=True))

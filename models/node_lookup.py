@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
-
-from ..errors import InputError, NotFound
 
 if TYPE_CHECKING:
     from .manager import Manager
@@ -21,20 +18,4 @@ def look_up_node(manager: Manager, node_id: str) -> FoundNode | None:
 def look_up_nodes(manager: Manager, node_ids: Iterable[str]) -> dict[str, FoundNode]:
     """Return nodes by their ids, with one call for each. Those that the manager does not list are left out."""
     wanted_ids = [node_id for node_id in dict.fromkeys(node_ids) if node_id]  # an empty id would ask for all nodes
-    try:
-        nodes = [node for node_id in wanted_ids for node in manager.nodes_find(node_id=node_id).nodes]
-    except InputError:  # an older server does not know this argument
-        nodes = _search_farms(manager, wanted_ids)
-    return {node.node_id: node for node in nodes}
-
-
-def _search_farms(manager: Manager, node_ids: Sequence[str]) -> list[FoundNode]:
-    """Pick some nodes from the lists of their farms. The server truncates the list of a very large farm."""
-    farm_ids = set()
-    for node_id in node_ids:
-        with suppress(NotFound):
-            farm_ids.add(manager.directory.get_node(node_id).farm_id)
-    nodes = []
-    for farm_id in sorted(farm_ids):
-        nodes += [node for node in manager.nodes_find(farm_id=farm_id).nodes if node.node_id in node_ids]
-    return nodes
+    return {node.node_id: node for node_id in wanted_ids for node in manager.nodes_find(node_id=node_id).nodes}

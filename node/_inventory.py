@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 from ..client import Workload
 from ..client.agent._journal import JournalEntry
 from ..client.agent._types import revision_of
-from ..errors import InputError, Internal, NotFound, PermissionDenied
+from ..errors import InputError, Internal, PermissionDenied
 from ..models.manager import Manager
 from ..models.replies import InventoryReply
 from ..rules import parse_gwid
@@ -51,8 +51,6 @@ class Inventory:
             is_settled = not reply.forgotten
         except PermissionDenied:
             is_settled = False
-        except NotFound:  # an older server lacks this call
-            is_settled = True
         except (InputError, Internal) as error:
             logger.warning("the server refuses the list of this node's reservations: %s", error)
             is_settled = True

@@ -80,7 +80,7 @@ class CopyOrder:
     ) -> drafts.NewOrder:
         """Return an order for as many days as the customer's balances start at once; unchanged if she has none."""
         status = order.dry_run.status
-        days = count_covered_days(context.manager, context.customer.tid, status.prices) if status else None
+        days = count_covered_days(context.manager, context.customer.tid, status.prices)
         if days is None:
             return order
         fitted = self._draft(context, replace(home, seconds=days * DAY), backups)

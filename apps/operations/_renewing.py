@@ -46,7 +46,6 @@ def check_renewal(app: ReservationWithStatus, tid: int, until: int) -> None:
     """Refuse a signature for renewals that would have no effect. ``until`` is 0 for a withdrawal."""
     reservation = app.reservation
     data = reservation.data_reservation
-    _require_server(app.status)
     if tid not in (reservation.customer_tid, *data.signing_request_provision.signers):
         raise PermissionDenied(f"only the customer and the co-signers of reservation {reservation.id} can sign this")
     if not is_live(app):
@@ -59,15 +58,9 @@ def check_renewal(app: ReservationWithStatus, tid: int, until: int) -> None:
         raise Conflict(message, next_step=f"reservation extend {reservation.id} --for 365d")
 
 
-def _require_server(status: Status | None) -> None:
-    if status is None or not status.renewal.period:
-        raise Conflict("this server cannot renew apps; ask its operator to upgrade it, and extend the app until then")
-
-
-def include_renewal(plan: Plan[App], status: Status | None) -> None:
+def include_renewal(plan: Plan[App], status: Status) -> None:
     """Let the plan of an order or a revision also turn renewals on, unless they are on."""
-    _require_server(status)
-    if status and not status.renewal.until:
+    if not status.renewal.until:
         plan.renews_until = FOREVER
         plan.needs_confirmation = True
 

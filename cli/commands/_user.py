@@ -186,7 +186,7 @@ def notify_user(
     where = f"{user} is told what {', '.join(found.about)}: by {found.service}, at {found.address}."
     others = f"{user} gets no messages. Services of this server: {', '.join(found.services) or 'none'}."
     session.say(found, where if found.service in found.services else others)
-    if found.service in found.services and found.unconfirmed:  # older servers confirm no address
+    if found.service in found.services and found.unconfirmed:
         sent = f"was sent there on {date(found.asked)}" if found.asked else "is on its way"
         session.note(f"Messages begin once the address is confirmed. A link for that {sent}.")
 

@@ -196,8 +196,6 @@ def _request(session: Session, reply: ReservationWithStatus, number: int, farmer
     reservation_id = reply.reservation.id
     if number > status.requests:
         raise InputError(f"is {number}, but the latest request is number {status.requests}", path="--extension")
-    if number < status.requests and not status.asked_ends:
-        raise InputError("this server is an earlier version, which tells only the latest request", path="--extension")
     until = status.asked_ends[number - 1] if status.asked_ends else status.asked
     payments = [
         payment for payment in payments_in(reply) if payment.number == number and farmer in (0, payment.farmer_tid)

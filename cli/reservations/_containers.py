@@ -6,10 +6,10 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from ...errors import InputError, NotFound, PermissionDenied, printable
+from ...errors import InputError, PermissionDenied, printable
 from .._lazy import rules
 from .._session import Session
-from .._text import INDENT, NOT_SET, Style, paint
+from .._text import INDENT, Style, paint
 
 if TYPE_CHECKING:
     from ...models.documents import Container, Reservation
@@ -26,14 +26,14 @@ def say_options(session: Session, reservation: Reservation, remarks: Iterable[st
 def say_containers(session: Session, containers: Iterable[Container], text: str) -> None:
     """Print containers with the options that a signed text gives them."""
     if not session.as_json:
-        with suppress(InputError):  # older servers did not validate the field options
+        with suppress(InputError):  # texts that early versions stored have unchecked options
             for line in _lines(session, containers, text):
                 session.show(line)
 
 
 def current_text(session: Session, reply: ReservationWithStatus) -> str:
     """Return the signed text of the current revision, given a reply with the status; empty if it is hidden."""
-    if not 1 < reply.status.revision < NOT_SET:
+    if reply.status.revision <= 1:
         return reply.reservation.json
     with suppress(PermissionDenied):
         return (
@@ -76,6 +76,6 @@ def _describe_options(
 def _is_pooled(session: Session, container: Container) -> bool:
     from ...drafts.placement._nodes import list_pools  # slow to load
 
-    with suppress(NotFound, PermissionDenied):  # an earlier server, or a caller who is not logged in
+    with suppress(PermissionDenied):  # a caller who is not logged in
         return bool(list_pools(session.manager, [container.node_id]))
     return False

@@ -13,7 +13,6 @@ from ...errors import InputError, NotFound, PermissionDenied, WorkloadManagerErr
 from .._connecting import KEY_VARIABLE
 from .._lazy import apps, drafts, rules
 from .._session import Session
-from ._revision_signing import revisions_of
 
 OWN_KEY = "Your key to sign with; by default WORKLOADMANAGER_KEY, that of your login, or your only key of a user."
 OwnKey = Annotated[str, Option("--key", metavar="KEY", help=OWN_KEY)]
@@ -110,7 +109,9 @@ def list_reservation_ids(session: Session, tid: int) -> dict[str, int]:
 
 def find_customer_of(session: Session, key: str, reservation_id: int) -> drafts.Customer:
     """Return the customer of a reservation that is about to get a revision."""
-    return find_customer(session, key, revisions_of(session, reservation_id, current=True).customer_tid)
+    return find_customer(
+        session, key, session.manager.reservation_revisions(reservation_id=reservation_id, current=True).customer_tid
+    )
 
 
 def _find_key(session: Session, tid: int) -> str:

@@ -1,6 +1,6 @@
 """Output about a reservation's money: its price, how to pay, and the state of each payment.
 
-All of it comes from the reservation's status. Older servers report only prices, and version 0.1.0 has no status.
+All of it comes from the reservation's status.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from shlex import quote
 from typing import TYPE_CHECKING
 
 from ...common.words import span
-from ...errors import InputError, WorkloadManagerError
+from ...errors import WorkloadManagerError
 from .._lazy import rules
 from .._session import Session
 from .._text import NOT_SET, Column, minute, table
@@ -51,7 +51,7 @@ class _DerivedPayment:
 
 
 def revision_of(payment: StatusPayment) -> int:
-    """Return the number of the revision that a payment is for; 0 if none, or if the server is older."""
+    """Return the number of the revision that a payment is for; 0 if none."""
     return 0 if payment.revision == NOT_SET else payment.revision
 
 
@@ -61,21 +61,8 @@ def is_initial(payment: StatusPayment) -> bool:
 
 
 def payments_in(reply: ReservationWithStatus | None) -> Sequence[StatusPayment]:
-    """Return the payments of a reservation. For an older server, they are derived from its prices."""
-    if reply is None:
-        return []
-    if reply.status.payments:
-        return list(reply.status.payments)
-    order = reply.reservation
-    status = reply.status
-    paid = {signature.tid for signature in order.signatures_farmer}
-    waits = str(order.next_action) in SIGNING
-    first = [price for price in status.prices if waits or price.farmer_tid in paid]
-    end = order.data_reservation.expiration_reservation
-    return [
-        *(as_payment(price, 0, end, "paid" if price.farmer_tid in paid else "due") for price in first),
-        *(as_payment(price, status.requests, status.asked) for price in status.added),
-    ]
+    """Return the payments of a reservation."""
+    return list(reply.status.payments) if reply else []
 
 
 def list_shown_payments(reply: ReservationWithStatus | None) -> Sequence[StatusPayment]:
@@ -180,7 +167,7 @@ def say_how_to_pay(session: Session, reply: ReservationWithStatus | None) -> Non
 
 
 def _offers_balances(session: Session, farm_id: int) -> bool:
-    with suppress(WorkloadManagerError):  # the farm is gone, or the server is older
+    with suppress(WorkloadManagerError):  # the farm is gone
         return session.manager.farms_terms(farm_id=farm_id).prepaid
     return False
 
@@ -214,10 +201,7 @@ def after_deletion(session: Session, reply: ReservationWithStatus | None, by: st
     """Return sentences on what becomes of the money if ``signers`` or the ``operator`` delete a reservation now."""
     if reply is None or not any(payment.state in ("paid", "credit", "prepaid") for payment in payments_in(reply)):
         return []
-    try:
-        status = session.manager.reservation_get(reservation_id=reply.reservation.id, status=True, deleted_by=by).status
-    except InputError:
-        return ["This server is an earlier version, which does not tell beforehand what is paid back."]
+    status = session.manager.reservation_get(reservation_id=reply.reservation.id, status=True, deleted_by=by).status
     said = [f"The farmer {session.name_of(tid)} will have to return {owed}." for tid, owed in _refunds(status.refunds)]
     if forfeited := _describe_total((payment.forfeited, payment.currency) for payment in status.payments):
         said.append(f"{forfeited} are paid for time that will not run, and are not paid back.")

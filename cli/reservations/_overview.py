@@ -10,7 +10,7 @@ from ...common.words import as_sentence, is_in
 from ...errors import printable
 from .._lazy import apps, rules
 from .._session import Session
-from .._text import NOT_SET, RESERVATION_COLUMNS, Column, minute, status_of, table
+from .._text import RESERVATION_COLUMNS, Column, minute, status_of, table
 from ._money import end_of, list_shown_payments, summary_of
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ _VERBS = {
 
 def workloads_table(status: Status) -> str:
     """Return a table of a reservation's workloads, with names and revisions only if it has any."""
-    is_shown = {"name": any(workload.name for workload in status.workloads), "revision": 1 < status.revision < NOT_SET}
+    is_shown = {"name": any(workload.name for workload in status.workloads), "revision": status.revision > 1}
     return table([column for column in WORKLOADS if is_shown.get(column.title, True)], status.workloads)
 
 
@@ -120,7 +120,7 @@ def describe_state(reservation: Reservation, reply: ReservationWithStatus | None
 def _describe_revision(reservation: Reservation, reply: ReservationWithStatus | None, comma: str) -> str:
     """Return the verb for a reservation, with its revision unless that is the first."""
     verb = choose_verb(reservation, reply)
-    if not (reply and 1 < reply.status.revision < NOT_SET):
+    if not (reply and reply.status.revision > 1):
         return verb
     if verb == "runs" and any(workload.reverted for workload in reply.status.workloads):
         return f"does not run as revision {reply.status.revision}"

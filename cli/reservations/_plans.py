@@ -6,7 +6,6 @@ from collections.abc import Collection, Iterable
 from typing import Any, TypeVar
 
 from ...errors import printable
-from .._entries import StatusReply
 from .._lazy import apps
 from .._session import Session
 from .._text import Style, paint, time_text
@@ -65,10 +64,10 @@ class PlanPrinter:
         session = self._session
         dry_run = plan.order.dry_run
         data = dry_run.reservation.data_reservation
-        reply = StatusReply(dry_run.reservation, dry_run.status) if dry_run.status else None
+        reply = dry_run
         self.document["order"] = data
-        self.document["sites"] = reply.status.sites if reply else []
-        is_private = bool(reply and reply.status.private)
+        self.document["sites"] = reply.status.sites
+        is_private = reply.status.private
         lines = workload_lines(data, plan.text, foresee_pooled(session, data), is_private=is_private)
         self._show_workloads(plan.summary, lines)
         say_sites(session, reply)
@@ -77,8 +76,7 @@ class PlanPrinter:
         say_grace(session, reply)
         say_costs(session, list_shown_payments(reply))
         farmers = [payment.farmer_tid for payment in payments_in(reply) if payment.state == "due"]
-        if reply:
-            farmers = [farmer for farmer in farmers if farmer not in reply.status.accepting]
+        farmers = [farmer for farmer in farmers if farmer not in reply.status.accepting]
         self._say_who_signs(farmers, data.signing_request_provision.signers)
 
     def _show_change(self, plan: apps.ChangePlan) -> None:

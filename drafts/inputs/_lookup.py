@@ -49,10 +49,7 @@ def gwid_of(manager: Manager, text: str) -> str:
 
 def _read_names(manager: Manager, reservation_id: int) -> tuple[AppLabel, dict[str, int]]:
     """Return the label of a reservation, and the ids of its current workloads by their lowercase names."""
-    try:
-        reply = manager.reservation_get(reservation_id=reservation_id, status=True)
-    except InputError:  # version 0.1.0 has neither a status nor names
-        return AppLabel(reservation_id), {}
+    reply = manager.reservation_get(reservation_id=reservation_id, status=True)
     workloads = reply.status.workloads
     ids = [(parse_gwid(each.workload_id).workload_id, each.name.lower()) for each in workloads if each.name]
     named = {name: number for number, name in sorted(ids)}  # the newest wins over a namesake that is being deleted

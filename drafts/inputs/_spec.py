@@ -102,11 +102,6 @@ class Spec:
     sealed: str = ""
     locate: Locate = lambda problem: problem
 
-    @property
-    def has_options(self) -> bool:
-        """Whether a workload has options, which older servers and nodes do not take."""
-        return any(not workload.options.is_empty for workload in self.workloads)
-
     def select(self, *kinds: str) -> list[WorkloadSpec]:
         """Return the workloads of some kinds, in the order of these."""
         return [workload for kind in kinds for workload in self.workloads if workload.kind == kind]

@@ -1,9 +1,6 @@
 """How long a new reservation runs if its customer names no duration (``docs/prices.md``, "Private farms")."""
 
-from contextlib import suppress
-
 from ...common.words import DAY
-from ...errors import NotFound
 from ...models.manager import Manager
 
 DURATION = 30 * DAY
@@ -14,11 +11,8 @@ _CLOCK_MARGIN = DAY  # the customer's clock can be ahead of the server's
 
 def find_default_duration(manager: Manager, farm_id: int) -> int:
     """Return the seconds for which a reservation runs at a farm: at a private one, as long as the server allows."""
-    with suppress(NotFound):  # an older server lacks the call
-        terms = manager.farms_terms(farm_id=farm_id)
-        if terms.private:
-            return max(terms.maximum_duration - _CLOCK_MARGIN, DURATION)
-    return DURATION
+    terms = manager.farms_terms(farm_id=farm_id)
+    return max(terms.maximum_duration - _CLOCK_MARGIN, DURATION) if terms.private else DURATION
 
 
 def find_grid_duration(manager: Manager) -> int:

@@ -15,9 +15,7 @@ from ...schema import near_miss
 from ..inputs._lookup import node_of
 from ..inputs._requirements import NO_GATEWAY
 from ._network import gateway_hosts, is_behind_nat, sealed
-from ._nodes import is_online
 
-_OLD_SERVER = "this server is an earlier version, which has no gateways; ask its operator to upgrade it"
 _PATH = "gateway"  # the path of errors about the requested gateway
 
 
@@ -48,7 +46,6 @@ class Gateways:
         self._members = node_ids
         self._fixed = fixed
         self._is_off = requested.strip().lower() == NO_GATEWAY
-        self._is_old_server = False
         self._entry = cache(manager.directory.get_node)
         self._farmer_of = cache(partial(_farmer_of, manager))
         self.used = list[str]()
@@ -59,12 +56,7 @@ class Gateways:
 
     @cached_property
     def _all(self) -> dict[str, FoundNode]:
-        try:
-            found = self._manager.nodes_find(gateways=True).nodes
-        except InputError:
-            self._is_old_server = True
-            found = []
-        return {each.node_id: each for each in found}
+        return {each.node_id: each for each in self._manager.nodes_find(gateways=True).nodes}
 
     @property
     def is_requested(self) -> bool:
@@ -97,8 +89,6 @@ class Gateways:
             return self._use(best)
         if nearest:
             raise InputError(f"{name} is below the domain of a gateway, but {self._refusal(nearest[0])}")
-        if self._is_old_server:
-            raise InputError(_OLD_SERVER)
         if self._fixed:
             raise InputError(f"needs a gateway, but none is in {self._fixed}")
         refusals = [self._refusal(each) for each in self._all.values()]
@@ -108,7 +98,7 @@ class Gateways:
     def nodes(self) -> list[NodeEntry]:
         """Return the nodes of a new network, the hub first. Nodes behind NAT get a gateway even without names."""
         if not (self.used or self._is_off) and any(is_behind_nat(self._entry(each)) for each in self._members):
-            alive = [each for each in self._all.values() if each.node_id in self._members or is_online(each)]
+            alive = [each for each in self._all.values() if each.node_id in self._members or each.online]
             if best := next(self._ranked(alive), None):
                 self._use(best)
         return [self._entry(each) for each in dict.fromkeys([*self.used, *self._members])]
@@ -122,12 +112,12 @@ class Gateways:
         elif len(hidden) == len(self._members):
             yield f"Warning: {who}, and no other node connects it: nobody can reach it from the internet."
             for gateway in () if self._is_off else self._ranked([*self._all.values()]):
-                if not is_online(gateway):
+                if not gateway.online:
                     yield f"The gateway {self.name_of(gateway.node_id)} is offline, so it is not used."
         for node_id in (each for each in self.used if each not in self._members):
             if self._is_foreign(self._all[node_id]):
                 yield f"The gateway {self.name_of(node_id)} has another farmer, who has to accept the reservation, too."
-            if not is_online(self._all[node_id]):
+            if not self._all[node_id].online:
                 yield f"Warning: the gateway {self.name_of(node_id)} is offline. Ask its farmer before you sign."
 
     def _use(self, node: FoundNode) -> str:
@@ -138,8 +128,6 @@ class Gateways:
     def _named(self, text: str) -> FoundNode:
         """Return a gateway by its id, its name or its domain."""
         node = next((each for each in self._all.values() if each.gateway == text.strip().lower()), None)
-        if self._is_old_server:
-            raise InputError(_OLD_SERVER)
         try:
             node = self._all.get(node_of(self._manager, text.strip()))
         except NotFound as error:
@@ -181,7 +169,7 @@ class Gateways:
         def rank(node: FoundNode) -> tuple[bool, bool, GatewayRank]:
             among_new = GatewayRank(
                 is_behind_nat=is_behind_nat(self._entry(node.node_id)),
-                is_offline=not is_online(node),
+                is_offline=not node.online,
                 is_foreign=self._is_foreign(node),
                 name_price=Decimal(node.name_price or 0),
                 node_id=node.node_id,

@@ -19,7 +19,6 @@ from ...schema import near_miss
 from ...signing import sign
 from ..backups._container import follow_app
 from ..finishing._kept import select_copies
-from ..finishing._node_support import advise_of_old_server
 from ..inputs._types import PriceFields, RevisionFields, SignedFields
 from ._base import Customer, RevisionBase, Version
 from ._devices import copy_peer, remove_peer
@@ -249,7 +248,6 @@ def _dry_run(manager: Manager, present: RevisionBase, text: SignedFields, remark
         flags = " ".join(f"{DELETE_DATA} {name}" for name in _list_refused_removals(present, error.problems))
         if flags:
             refusal.add_note(f"Put that folder on a volume first. To delete its data for good, give {flags}")
-        advise_of_old_server(refusal)
         raise refusal from error
     remarks = [*remarks, *describe_sharing(present.current, new)]
     remarks += check_folders(manager, present.reply.reservation.customer_tid, new, present.current)

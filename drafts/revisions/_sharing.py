@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from shlex import quote
 
-from ...errors import Conflict, InputError, NotFound, PermissionDenied, printable
+from ...errors import Conflict, InputError, PermissionDenied, printable
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
 from ...models.replies import FoundNode
@@ -95,7 +95,7 @@ def _list_mounts(service: ContainerEntry) -> list[tuple[str, bool]]:
 
 
 def _find_node(manager: Manager, node_id: str) -> FoundNode | None:
-    with suppress(NotFound, PermissionDenied):  # an earlier server, or a customer who is not logged in
+    with suppress(PermissionDenied):  # a customer who is not logged in
         return look_up_node(manager, node_id)
     return None
 

@@ -89,10 +89,6 @@ class TrustStore:
         with self._errors(), self._database:
             yield
 
-    def has_keys(self) -> bool:
-        """Return whether the node has pinned any key."""
-        return self._row("SELECT 1 FROM customer WHERE key <> ''") is not None
-
     def is_new(self) -> bool:
         return self._row("SELECT 1 FROM reservation") is None
 

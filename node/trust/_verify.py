@@ -38,7 +38,6 @@ class Trust:
         self._manager = manager
         self._node_id = node_id
         self._store = TrustStore(folder)
-        self._has_warned = False
 
     def close(self) -> None:
         """Close its file."""
@@ -67,9 +66,7 @@ class Trust:
             text = self._store.text(origin)
         # A restored server can reuse a revision number for a new text, which then has a later time.
         if text is None or not text.json or text.number != current or stamp.since > text.since:
-            if (revision := self._fetch(origin, current)) is None:
-                return self._at_older_server(workload, origin)
-            text = self._accept(origin, revision, text)
+            text = self._accept(origin, self._fetch(origin, current), text)
         signed = self._workload_in(text, origin, workload, stamp)
         with self._store.transaction():
             self._check_owners(signed, origin)
@@ -115,28 +112,15 @@ class Trust:
         with self._store.transaction():
             self._store.forget_workload(workload.workload_id)
 
-    def _fetch(self, origin: Origin, number: int) -> Revision | None:
-        """Return the current revision with its signed text, or None if the server is too old to have this call."""
+    def _fetch(self, origin: Origin, number: int) -> Revision:
+        """Return the current revision with its signed text."""
         try:
             reply = self._manager.reservation_revisions(reservation_id=origin.reservation_id, current=True)
         except NotFound as error:
-            if error.path:
-                raise _refusal(f"the server has no signed text for it ({error.message})") from error
-            return None
+            raise _refusal(f"the server has no signed text for it ({error.message})") from error
         if [revision.number for revision in reply.revisions] != [number]:
             raise Unavailable(f"reservation {origin.reservation_id} has changed since the poll")
         return reply.revisions[0]
-
-    def _at_older_server(self, workload: Workload, origin: Origin) -> Workload:
-        """Accept a workload unverified, unless this node has pinned any key."""
-        with self._store.transaction():
-            if self._store.has_keys():
-                raise _refusal("the server no longer hands out signed texts; its operator has to upgrade it")
-            self._note_unverified(workload.workload_id, origin, getattr(workload, "signature", ""), workload.content)
-        if not self._has_warned:
-            logger.warning("the server is too old to hand out signed texts, so this node cannot verify what it runs")
-            self._has_warned = True
-        return workload
 
     def _note_unverified(self, gwid: str, origin: Origin, signature: str, content: Mapping[str, Any]) -> None:
         if self._store.text(origin) is None:

@@ -19,6 +19,6 @@ def describe_traffic(features: Collection[str], bandwidth: int) -> str:
         sentences.append("Port 25 is open for outgoing mail.")
     else:
         sentences.append("Port 25 is closed, so send mail through port 465 or 587.")
-    if 0 < bandwidth <= MAX_BANDWIDTH:  # in the reply of an older server, it is not set
+    if 0 < bandwidth <= MAX_BANDWIDTH:
         sentences.append(f"Each network is limited to {bandwidth / 1000:g} Mbit/s.")
     return " ".join(sentences)

@@ -35,10 +35,8 @@ class AppLabel:
         return cls.make(reply.reservation, reply.status)
 
     @classmethod
-    def make(cls, reservation: Reservation, status: Status | None) -> Self:
+    def make(cls, reservation: Reservation, status: Status) -> Self:
         """Return the label of a reservation. It keeps its id if co-signers need that, or its name means another one."""
-        if status is None:  # version 0.1.0 reports none
-            return cls(reservation.id)
         data = reservation.data_reservation
         has_cosigners = data.signing_request_provision.signers or data.signing_request_delete.signers
         has_namesake = status.replaced_by or is_incoming(reservation, status) or reservation.next_action not in OPEN

@@ -1,6 +1,6 @@
 """How an app and each of its workloads are doing, in one word. Commands, pages and notifications only word it.
 
-The server decides both, and its replies carry them. Those of earlier servers are judged by what they have.
+The server decides both, and its replies carry them.
 """
 
 from collections.abc import Collection, Sequence
@@ -39,7 +39,6 @@ class RunState(StrEnum):
     ENDED = "ended"
 
 
-_KNOWN = frozenset(RunState)  # a later server can have more
 _WORST_FIRST = (
     RunState.FAILED,
     RunState.OFFLINE,
@@ -142,22 +141,10 @@ def _rank(
 
 
 def read_state(workload: StatusWorkload) -> RunState:
-    """Return the state of a workload, from a server of any version."""
-    if workload.state in _KNOWN:
-        return RunState(workload.state)
-    return RunState.ENDED if workload.ended else _judge_report(workload)
+    """Return the state of a workload."""
+    return RunState(workload.state)
 
 
 def read_app_state(reply: ReservationWithStatus) -> RunState:
-    """Return the state of an app, from a server of any version."""
-    status = reply.status
-    next_action = NextAction(reply.reservation.next_action)
-    if status.state in _KNOWN:
-        return RunState(status.state)
-    if next_action is not NextAction.deploy:
-        return RunState.WAITING if next_action in SIGNING else RunState.ENDED
-    if status.expired:
-        return RunState.SUSPENDED if any(each.kept_until for each in status.suspensions) else RunState.EXPIRED
-    states = [read_state(workload) for workload in status.workloads if not is_failed_backup(workload, status.backup)]
-    state = _rank(reply.reservation.data_reservation, status.workloads, states, status.backup.workload_id)
-    return RunState.PARTLY_ENDED if state is RunState.RUNNING and RunState.ENDED in states else state
+    """Return the state of an app."""
+    return RunState(reply.status.state)

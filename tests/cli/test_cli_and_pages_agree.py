@@ -5,7 +5,6 @@ import re
 from html import unescape
 
 import pytest
-from msgspec.structs import replace
 from support.http_app import Server
 from support.money import DAY
 from support.notifying import NotifiedWorld
@@ -15,7 +14,6 @@ from support.steps.grace import expire
 from support.steps.mailed_revisions import mail, notify, titles
 from support.suspensions import suspend
 
-from workloadmanager.rules.status._states import read_app_state  # private: no earlier server runs here
 from workloadmanager.server import Gedis
 
 from .conftest import SECRET, ask_at, key_file
@@ -185,17 +183,6 @@ def test_all_screens_give_an_app_and_its_service_the_same_state(grid, screens, e
     messages = screens.read_mail()
     assert len(messages) == len(news)
     assert all(words in message for words, message in zip(news, messages, strict=True))
-
-
-@pytest.mark.parametrize(
-    "event", [App.work, restart_node, be_late, fail, recover, stop, fall_silent, let_expire, let_suspend, lose_node]
-)
-def test_the_reply_of_an_earlier_server_gives_the_same_state(grid, event):
-    event(App(grid, grace=True))
-    reply = grid.call("reservation_get", reservation_id=1, status=True)
-    workloads = [replace(workload, state="") for workload in reply.status.workloads]
-    earlier = replace(reply, status=replace(reply.status, state="", workloads=workloads))
-    assert read_app_state(earlier) == reply.status.state
 
 
 class Unpaid(App):

@@ -414,6 +414,21 @@ def test_a_call_that_the_server_lacks_is_named():
     assert refused.value.message.endswith("has no call nodes_approve; its version may be older than this one")
 
 
+def test_a_server_before_0_22_gets_no_call_however_often_it_is_asked():
+    heard = []
+
+    def serve(client):
+        while request := client.recv(65536):
+            heard.append(request)
+            client.sendall(b"*2\r\n$7\r\nversion\r\n$6\r\n0.21.0\r\n")
+
+    with listening(serve) as address, connect(address) as client:
+        for _ in range(2):
+            with pytest.raises(Unavailable, match=r"version 0\.21\.0"):
+                client.reservation_list()
+    assert all(b"HELLO" in request for request in heard)
+
+
 def test_an_argument_that_an_older_server_lacks_is_named_with_the_reason():
     """The command line gives some that nobody typed. What was mistyped is refused as ever."""
     refusal = b'-ERR {"message":"%b: is no argument of reservation_list","kind":"input","path":"%b"}\r\n'

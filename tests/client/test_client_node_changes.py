@@ -9,7 +9,7 @@ from support.waiting import until
 
 from workloadmanager.client import InProgress, NodeAgent
 from workloadmanager.client.agent._types import AwaitsUpload, Late, NotRunning, StartFailed
-from workloadmanager.errors import InputError, PermissionDenied, Unavailable
+from workloadmanager.errors import PermissionDenied, Unavailable
 
 SOON = 10  # seconds; far below the agent's interval of a minute
 
@@ -594,20 +594,6 @@ def test_a_node_without_these_fields_has_the_phase_that_its_message_names(app):
     app.change(app.edited(4, **image("web:2")))
     app.work("error", LATE)
     assert phase(app, 4) == ("late", 2)
-
-
-def test_a_server_without_these_fields_still_gets_the_progress(world, app, host):
-    def workload_progress(*, gwid, message, node_id, **unknown):
-        if unknown:
-            raise InputError("is not an argument")
-        world.manager.workload_progress(gwid=gwid, message=message, node_id=node_id)
-
-    host.workload_progress = workload_progress
-    host.slow = {"web:2"}
-    app.change(app.edited(4, **image("web:2")))
-    with host.agent() as agent:
-        agent.run_once()
-    assert "pulling web:2" in [each.message for each in app.status().workloads]
 
 
 def test_a_service_that_runs_again_is_recovering_until_its_backoff_has_passed(world, app, host):

@@ -6,7 +6,7 @@ import pytest
 from support.steps.managers import Between
 
 from workloadmanager.drafts import App, Customer, Sources, read_compose
-from workloadmanager.errors import Conflict, InputError, Unavailable
+from workloadmanager.errors import Conflict, InputError
 from workloadmanager.signing import sign
 
 from .conftest import ALICE, NODE, OTHER
@@ -27,15 +27,6 @@ def ordered(manager):
     signature = sign(ALICE, "farmer", json=order.dry_run.reservation.json, reservation_id=number, tid=1)
     manager.sign_farmer(reservation_id=number, tid=1, signature=signature)
     return order
-
-
-class WithoutRevisions(Between):
-    """A server of version 0.3.0."""
-
-    def reservation_list(self, **arguments):
-        if "current" in arguments:
-            raise InputError("is not an argument of reservation_list", path="current")
-        return self._manager.reservation_list(**arguments)
 
 
 class Swapping(Between):
@@ -59,21 +50,6 @@ def test_a_node_that_can_change_is_chosen_before_one_with_more_capacity(grid):
     app, found = app_at(grid.manager, COMPOSE.replace("nginx:1", "nginx:2"))
     reply = app.revise(CUSTOMER, found.id).sign(grid.manager, CUSTOMER)
     assert (reply.number, [each.fields for each in reply.plan]) == (2, [["flist"]])
-
-
-def test_an_earlier_server_takes_the_reservation_without_name_and_digests_and_changes_nothing(grid):
-    earlier = WithoutRevisions(grid.manager)
-    order = ordered(earlier)
-    assert ('"secrets"' in order.dry_run.reservation.json, order.dry_run.status.name) == (False, "")
-    assert any("earlier version" in each for each in order.remarks)
-    app, found = app_at(earlier)
-    with pytest.raises(Unavailable):
-        app.revise(CUSTOMER, found.id)
-    grid.manager.nodes_offer(
-        node_id=NODE.node_id, kinds=["container"], images=["docker"], features=["options", "change"]
-    )
-    app, found = app_at(grid.manager)  # after the upgrade
-    assert [each.fields for each in app.revise(CUSTOMER, found.id).dry_run.plan] == [["secret_environment.A"]]
 
 
 def test_a_text_that_the_server_made_up_is_not_signed_unnoticed(grid):

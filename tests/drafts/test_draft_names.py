@@ -242,15 +242,6 @@ def test_a_service_whose_name_is_not_clear_is_refused_with_what_to_type(home, se
         assert (problem.line, problem.path.partition(".")[0], message in problem.message) == (*location, True)
 
 
-class WithoutGateways(Between):
-    """A server of version 0.5.0."""
-
-    def nodes_find(self, **arguments):
-        if "gateways" in arguments:
-            raise InputError("is not an argument of nodes_find", path="gateways")
-        return self._manager.nodes_find(**arguments)
-
-
 class Redirecting(Between):
     """A server that answers with another name."""
 
@@ -258,12 +249,6 @@ class Redirecting(Between):
         reply = self._manager.reservation_register(**arguments)
         reply.reservation.json = reply.reservation.json.replace("choir.", "other.")
         return reply
-
-
-def test_an_earlier_server_takes_reservations_without_names_and_says_so_for_others(home):
-    assert len(first(WithoutGateways(home.manager), project_of()).dry_run.status.workloads) == 2
-    with pytest.raises(InputError, match="earlier version"):
-        first(WithoutGateways(home.manager), project_of(publish=["web:80"]))
 
 
 def test_nothing_is_signed_if_the_server_answers_with_other_names(home):

@@ -2,8 +2,8 @@
 
 import pytest
 
-from workloadmanager.drafts import Container, Order, Requirements, draft_of
-from workloadmanager.errors import InputError, Problem, Unavailable
+from workloadmanager.drafts import Container, Requirements, draft_of
+from workloadmanager.errors import Unavailable
 
 from .conftest import HEAD, NODE, OTHER, container_with
 
@@ -134,23 +134,3 @@ def test_a_node_without_a_key_gets_no_secret(grid):
     grid.manager.directory.add_node(node_id="old", farm_id=1)
     (problem,) = grid.problems_of(container_with("secret_environment: {A: '${A}'}\nnode_id: old"), variables={"A": "b"})
     assert (problem.line, "no key of its node is known" in problem.message) == (5, True)
-
-
-class Released:
-    """A server from before options, which refuses them as an unknown field."""
-
-    def __init__(self, manager):
-        self._manager = manager
-
-    def __getattr__(self, name):
-        return getattr(self._manager, name)
-
-    def reservation_register(self, *, reservation, **more):
-        if "options" in reservation.get("data_reservation", ()):
-            raise InputError.of([Problem("is not a field", "data_reservation.options")])
-        return self._manager.reservation_register(reservation=reservation, **more)
-
-
-def test_a_server_from_before_options_is_named_as_the_cause(shared):
-    with pytest.raises(InputError, match="this server cannot take options"):
-        Order(Released(shared.manager), container_with("name: web"), "order.yaml", 0)

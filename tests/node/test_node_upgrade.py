@@ -213,22 +213,3 @@ def test_a_container_of_release_0_9_runs_on_and_its_kept_folder_moves_to_a_volum
     assert here.inside(reservation, 3, "cat /data/notes/first /srv/root") == "mine\nmine"
     assert app.run({3: {"volumes": [{"volume_id": "-2", "mountpoint": "/data"}]}}) == "ok"
     assert here.inside(reservation, 3, "cat /data/notes/first") == "mine"
-
-
-@pytest.mark.long
-def test_the_new_node_works_at_the_released_server_and_says_what_is_missing(grid, released):
-    here = grid(0)
-    address, store = f"unix://{here.folder}/released", here.folder / "released-store"
-    options = ("--store", store, "--keys", here.folder / "keys")
-    here.laptop.run(*released, "user", "add", "fred", "--no-passphrase", *options)
-    here.laptop.run(*released, "farm", "add", "valley", "--farmer", "fred", *options)
-    with here.laptop.start(*released, "serve", "--store", store, "--listen", address) as server:
-        try:
-            until((here.folder / "released").exists, "the server")
-            node = (*COMMAND, "node", "run", "--farm", "valley", "--once", "--folder", here.folder / "node")
-            said = here.laptop.run("sh", "-c", '"$@" 2>&1', "-", *node, "--connect", address)
-            listed = here.laptop.run(*released, "node", "list", "--connect", address)
-        finally:
-            server.terminate()
-    assert "the server is older: customers cannot use options" in said
-    assert "docker" in listed

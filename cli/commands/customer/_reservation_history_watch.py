@@ -17,7 +17,6 @@ from ...reservations._confirming import next_signature
 from ...reservations._customer import OwnKey, find_reservation_id
 from ...reservations._ended_access import remove_ended_access
 from ...reservations._money import say_how_to_pay, total_of
-from ...reservations._revision_signing import revisions_of
 from ...reservations._waiting import (
     Goal,
     State,
@@ -42,7 +41,7 @@ _REASONS = {
 def history(session: Session, app: AppOrId, *, key: OwnKey = "") -> None:
     """List the revisions of a reservation: what each changed, and what became of it. A * marks the current one."""
     reservation = find_reservation_id(session, key, app)
-    reply = revisions_of(session, reservation)
+    reply = session.manager.reservation_revisions(reservation_id=reservation)
 
     def plan(revision: Revision) -> str:
         nothing = "the first version" if revision.number == 1 else "no workload changes"
@@ -82,13 +81,13 @@ def watch(
     reservation = find_reservation_id(session, key, app)
     wanted = frozenset(map(str, until or (State.invalid, State.deleted)))
     seen = 0
-    polls = poll_history(session, reservation, needs_status=Goal.running in wanted)
+    polls = poll_history(session, reservation)
     progress = apps.Tracker(manager=session.manager)
     with adding_advice(session):
         for reply in apps.follow(session.manager, polls, wanted, timeout=timeout, interval=interval):
             for entry in () if session.as_json else reply.history[seen:]:
                 session.show(_happened(session, entry))
-            if apps.has_status(reply) and not session.as_json:
+            if not session.as_json:
                 progress.update(reply, monotonic())
                 messages = [f"{line.label}: {line.message}" for line in progress.take_new_lines() if line.message]
                 for message in (*dict.fromkeys(messages), *progress.take_new_retries()):
@@ -96,9 +95,9 @@ def watch(
             seen = len(reply.history)
     if session.as_json:
         session.result(reply.reservation)
-    elif apps.has_status(reply) and str(reply.reservation.next_action) not in wanted:
+    elif str(reply.reservation.next_action) not in wanted:
         say_that_it_runs(session, reply)
-    elif apps.has_status(reply):
+    else:
         say_how_to_pay(session, reply)
     remove_ended_access(session, reply.reservation)
 

@@ -9,7 +9,6 @@ from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from shlex import quote
-from time import time
 from typing import TYPE_CHECKING, Annotated, NamedTuple, TypeAlias
 
 import typer
@@ -165,7 +164,7 @@ def _draft(session: Session, customer_tid: int, requirements: drafts.Requirement
         if "capacity" in part:
             memory = part["capacity"]["memory"]
             part["capacity"]["memory"] = f"{memory} MiB" if memory % 1024 else f"{memory // 1024} GiB"
-    draft.remarks.extend(apps.warn_of_offline_nodes(session.manager, node_ids, int(time())))
+    draft.remarks.extend(apps.warn_of_offline_nodes(session.manager, node_ids))
     return draft
 
 

@@ -58,8 +58,10 @@ def list_workloads(
     """List the workloads that nodes have to run or delete."""
     node_id = drafts.node_of(session.manager, node) if node else ""
     filters = ListFilters(node_id=node_id, epoch=epoch_of(session.manager, epoch), cursor=cursor, limit=limit)
-    reply = _with_real_durations(session, filters) if node_id and not session.as_json else None
-    reply = reply or session.as_person.workloads_list(**filters)  # on a store, this is no poll of the node
+    if node_id and not session.as_json:
+        reply = _with_real_durations(session, filters)
+    else:
+        reply = session.as_person.workloads_list(**filters)  # on a store, this is no poll of the node
     columns = list(WORKLOAD_COLUMNS)
     if not session.as_json and (reports := _reports(session, filters)):
         columns.append(Column("status", lambda workload: reports.get(workload.workload_id, ""), folds=True))
@@ -73,26 +75,24 @@ def get_workload(session: Session, gwid: Gwid) -> None:
     gwid = gwid_of(session, gwid)
     session.result(session.manager.workload_get(gwid=gwid))
     if not session.as_json:
-        with suppress(WorkloadManagerError):  # version 0.1.0 has no status
+        with suppress(WorkloadManagerError):  # a node may read a workload, and not its reservation
             reply = session.manager.reservation_get(reservation_id=int(gwid.partition("-")[0]), status=True)
             for workload in reply.status.workloads:
                 if workload.workload_id == gwid:
                     session.note(f"Status on {workload.node_id}: {_status_text(workload)}")
 
 
-def _with_real_durations(session: Session, filters: ListFilters) -> WorkloadList | None:
-    """Return the workloads of a node with the time that is paid; None from older servers, where that is the default."""
-    with suppress(InputError):
-        reply = session.as_person.workloads_list(**filters, ends=True)
-        for workload, end in zip(reply.workloads, reply.ends, strict=True):
-            if not workload.to_delete:
-                workload.duration = end - workload.created
-        return reply
-    return None
+def _with_real_durations(session: Session, filters: ListFilters) -> WorkloadList:
+    """Return the workloads of a node with the time that is paid."""
+    reply = session.as_person.workloads_list(**filters, ends=True)
+    for workload, end in zip(reply.workloads, reply.ends, strict=True):
+        if not workload.to_delete:
+            workload.duration = end - workload.created
+    return reply
 
 
 def _reports(session: Session, filters: ListFilters) -> dict[str, str]:
-    """Return what nodes reported on workloads, by global id; nothing from version 0.1.0, which has no status."""
+    """Return what nodes reported on workloads, by global id."""
     found = defaultdict[str, list[str]](list)
     with suppress(WorkloadManagerError):
         for status in session.manager.reservation_list(state=["deploy", "delete"], status=True, **filters).statuses:

@@ -249,7 +249,7 @@ def _change(session: Session, farm_id: int, fields: FarmChanges, rule: RuleChang
     is_about_money = fields.keys() & {"resource_prices", "wallet_addresses"}
     for warning in _money_warnings(farm, terms, fields) if is_about_money else ():
         session.note(warning, Style.WARNING)
-    if terms is not None and (rule or (terms.everybody and "resource_prices" in fields)):
+    if rule or (terms.everybody and "resource_prices" in fields):
         for sentence in (*rule_notes(terms, rule), *refusal_notes(session, terms, rule)):
             session.note(sentence, Style.WARNING)
     if started := more.get("started"):
@@ -265,22 +265,19 @@ def _money_warnings(farm: FarmEntry, terms: FarmTerms | None, fields: FarmChange
             yield "The farm has prices and no account, so customers cannot see where to pay; set one with --wallet."
 
 
-def _show(session: Session, farm: FarmEntry, **more: object) -> FarmTerms | None:
-    """Write a farm with its terms as the result, and return the terms; None if the server is too old to have any."""
-    terms = None
-    with suppress(NotFound):
-        terms = session.manager.farms_terms(farm_id=farm.id)
+def _show(session: Session, farm: FarmEntry, **more: object) -> FarmTerms:
+    """Write a farm with its terms as the result, and return the terms."""
+    terms = session.manager.farms_terms(farm_id=farm.id)
 
     def text() -> str:
         prices = [describe_price(price) for price in farm.resource_prices]
-        if terms is not None and terms.currency:
+        if terms.currency:
             prices[:1] = [describe_price(terms, terms.digits)]
         about = {"price for 30 days": prices[0] if prices else "none: it is agreed outside", "other prices": prices[1:]}
-        about["contact"] = "" if terms is None else terms.contact
-        if terms is not None and terms.grace != schema.NOT_SET:
-            about["grace period"] = span(terms.grace) if terms.grace else "none"
-        about["accepted without confirmation"] = "none" if terms is None else describe_rule(session, terms)
-        about["refused"] = "" if terms is None else describe_refused(session, terms)
+        about["contact"] = terms.contact
+        about["grace period"] = span(terms.grace) if terms.grace else "none"
+        about["accepted without confirmation"] = describe_rule(session, terms)
+        about["refused"] = describe_refused(session, terms)
         parts = (indent(describe_mapping({title: part}), INDENT) for title, part in about.items() if part)
         shown = copy(farm)
         shown.resource_prices = []

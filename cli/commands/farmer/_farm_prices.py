@@ -71,7 +71,7 @@ def price_arguments(texts: Sequence[str] | None) -> FarmChanges:
         if currency not in MODEL_CURRENCIES and len(prices) > 1:
             message = f"a price in {currency} has to be the only one; reservations cost only the first price anyway"
             raise InputError(message, path="--price")
-    if set(currencies) <= set(MODEL_CURRENCIES):  # older servers take these, too
+    if set(currencies) <= set(MODEL_CURRENCIES):
         return {"resource_prices": prices}
     del prices[0]["currency"]
     return {"currency": currencies[0], "resource_prices": prices}

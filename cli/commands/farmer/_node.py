@@ -210,10 +210,7 @@ def pause_node(
     retires = deadline_in(retire, int(time.time()), path="--retire") if retire else 0
     if retires and not reason.strip():
         raise InputError("is missing; tell the customers why the node retires", path="--reason")
-    if reason:
-        paused = manager.nodes_pause(node_id=node_id, reason=reason, retires=retires)
-    else:  # older servers refuse these arguments
-        paused = manager.nodes_pause(node_id=node_id)
+    paused = manager.nodes_pause(node_id=node_id, reason=reason, retires=retires)
     session.say(paused, f"Node {paused.node_id} gets no new reservations; what runs on it goes on.")
     if retires:
         session.note(
@@ -238,8 +235,7 @@ def remove_node(session: Session, node: Node, *, lost: Lost = False) -> None:
     """
     manager = session.manager
     node_id = drafts.node_of(manager, node)
-    # Older servers refuse the argument lost.
-    removed = manager.nodes_remove(node_id=node_id, lost=True) if lost else manager.nodes_remove(node_id=node_id)
+    removed = manager.nodes_remove(node_id=node_id, lost=lost)
     session.say(removed, f"Node {removed.node_id} is removed; if it still runs, it adds itself again.")
     if lost:
         session.next_step("attention")

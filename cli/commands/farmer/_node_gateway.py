@@ -13,7 +13,6 @@ from typer import Option
 
 from ....common.amounts import address_in, money_in
 from ....errors import InputError, NotFound, Unavailable, printable
-from ....models.node_lookup import look_up_node
 from ..._lazy import drafts, rules
 
 if TYPE_CHECKING:
@@ -55,14 +54,10 @@ def check_name_price(text: str) -> None:
     money_in(text or "0", _USUAL_DIGITS, path="--name-price")
 
 
-def gateway_warnings(manager: Manager, farm: str, node_id: str, name_price: str) -> Iterator[str]:
-    """Yield warnings for a gateway that has published its offer: an older server, or a price without effect."""
-    with suppress(Unavailable, NotFound):  # the server is unreachable, or older
+def gateway_warnings(manager: Manager, farm: str, name_price: str) -> Iterator[str]:
+    """Yield warnings for a gateway that has published its offer: a price without effect."""
+    with suppress(Unavailable, NotFound):  # the server is unreachable
         farm_id = drafts.farm_of(manager, farm)
-        node = look_up_node(manager, node_id)
-        if node is not None and not node.gateway:
-            yield "the server is older, and knows no gateways: nobody can order names."
-            return
         amount, typed = money_in(name_price or "0", _ALL_DIGITS)
         currency = manager.farms_terms(farm_id=farm_id).currency if amount else typed
         if amount and not currency:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument
 
-from ....errors import InputError, Unavailable, WorkloadManagerError, printable
+from ....errors import Unavailable, WorkloadManagerError, printable
 from ..._command import command
 from ..._connecting import CONNECT_TIMEOUT
 from ..._lazy import address, client, host
@@ -99,7 +99,7 @@ def join_farm(
     else:
         session.say(result | {"problem": firewall.sentence}, f"{said}, but {firewall.sentence}: {firewall.next}.")
     if options.gateway:
-        for warning in gateway_warnings(manager, str(joined.farm_id), key.node_id, typed.name_price):
+        for warning in gateway_warnings(manager, str(joined.farm_id), typed.name_price):
             session.note(f"Warning: {warning}")
     if found.paused or not found.approved:
         session.note(f"Warning: it gets no reservations until you {'resume' if found.approved else 'approve'} it.")
@@ -108,10 +108,7 @@ def join_farm(
 
 
 def _use_token(remote: client.Client, node_id: str, token: str) -> JoinedNode:
-    try:
-        return remote.nodes_join(node_id=node_id, token=token, hostname=socket.gethostname())
-    except InputError:  # an older server does not take the host name
-        return remote.nodes_join(node_id=node_id, token=token)
+    return remote.nodes_join(node_id=node_id, token=token, hostname=socket.gethostname())
 
 
 def _find_farmer(remote: client.Client, farm_id: int) -> int:

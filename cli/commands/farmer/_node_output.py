@@ -24,7 +24,7 @@ def print_node(session: Session, node: NodeEntry) -> None:
     """Write a node as the result, with its name and what it offers."""
     manager = session.manager
     blank: FoundNode = manager.registry.get("tfgrid.directory.node.found.1").new()
-    found = look_up_node(manager, node.node_id) or blank  # an older server truncates the list of a very large farm
+    found = look_up_node(manager, node.node_id) or blank  # a private grid does not list it to everybody
     shown = copy(node)
     shown.approved = found.approved  # the entry only tells who was approved explicitly
     text = (describe(shown) or "").replace("node", f"node {found.name}".strip(), 1)  # in its heading
@@ -124,8 +124,8 @@ def _describe_offer(node: FoundNode) -> str:
 
 
 def _count_cores(resources: NodeResources) -> float:
-    """Return the cores among some resources. Older servers report only whole ones."""
-    return resources.cpu if resources.millicores == NOT_SET else rules.cores_of(resources.millicores)
+    """Return the cores among some resources."""
+    return rules.cores_of(resources.millicores)
 
 
 def _describe_capacity(node: FoundNode, get_amount: Callable[[NodeResources], float], unit: str = "") -> str:

@@ -96,7 +96,7 @@ def run(
         except Unavailable:  # with a journal, the node can start while the server is unreachable
             if not (options.folder / "journal").exists():
                 raise
-        for warning in gateway_warnings(manager, farm, node.node_id, typed.name_price) if gateway else ():
+        for warning in gateway_warnings(manager, farm, typed.name_price) if gateway else ():
             session.note(f"Warning: {warning}")
         say_that_it_polls(session, manager, node.node_id, once=once, following=following)
         _poll(session, node, once=once)
@@ -207,10 +207,8 @@ def say_that_it_polls(session: Session, manager: Manager, node_id: str, *, once:
         how = "once" if once else "until it is stopped"
         following = ""
     session.say({"node_id": node_id}, f"Node {node_id} polls {how}.")
-    with suppress(WorkloadManagerError):  # the server is unreachable, or older
+    with suppress(WorkloadManagerError):  # the server is unreachable
         node = look_up_node(manager, node_id)
-        if node is not None and node.kinds and not node.features:
-            session.note("Warning: the server is older: customers cannot use options, and roots are not counted.")
         if node is None or not node.approved:  # a private grid shows it none until then
             session.note("It gets no reservations until its farmer or the operator approves it.")
             following = f"workloadmanager node approve {node_id}"

@@ -12,7 +12,7 @@ from ....rules.hosting._uploads import CODE_VOLUME
 
 
 def check_app_backups(manager: Manager, tid: int | None = None) -> Iterator[Check]:
-    """Check the apps with volumes at private farms: those of a customer, or all. An older server tells of none."""
+    """Check the apps with volumes at private farms: those of a customer, or all."""
     saved = 0
     unsaved = []
     with suppress(WorkloadManagerError):

@@ -52,8 +52,6 @@ UNUSED_BYTES = 64 * 1024**2
 """The unused bytes that make compacting worthwhile, if they are half of the file."""
 MAX_READER_LAG = 1_000  # how many commits a reader may be behind
 MAX_QUEUE_AGE = 24 * 3600  # seconds that a workload may wait for its node
-FIRST_RELEASES = {"sign_extend": "0.2.0", "reservations_attention": "0.1.0.post1"}
-"""The later releases that also report version 0.1.0, newest first, by a call that each added."""
 AS_SERVICE = "run this as the user of the service"
 MAX_LISTED = 10  # how many nodes or problems are listed
 
@@ -87,7 +85,7 @@ def report(session: Session, found: Sequence[Check]) -> None:
 
 
 def check_server(remote: client.Client, address: str) -> Iterator[Check]:
-    """Check a server. An older one does not report everything."""
+    """Check a server."""
     try:
         before = time.time()
         info = remote.info
@@ -100,7 +98,7 @@ def check_server(remote: client.Client, address: str) -> Iterator[Check]:
     up = duration(numbers.get("uptime_in_seconds", 0))
     yield Check("server", OK, f"{address} answers in {after - before:.3f} s, up for {up}")
     yield Check("login", OK, f"your role is {role}")
-    yield _version(_release_of(remote, info.get("workloadmanager_version", "")), version("workloadmanager"))
+    yield _version(info.get("workloadmanager_version", ""), version("workloadmanager"))
     if microseconds := numbers.get("server_time_usec"):
         skew = abs(int((before + after) / 2) - microseconds // 1_000_000)
         if skew <= MAX_SKEW:
@@ -116,15 +114,6 @@ def check_server(remote: client.Client, address: str) -> Iterator[Check]:
     for check in _health(remote):
         is_for_operator = check.next and role.startswith(("user:", "node:"))
         yield replace(check, next="tell the operator of the grid") if is_for_operator else check
-
-
-def _release_of(remote: client.Client, reported: str) -> str:
-    """Return the release of a server. The first three call themselves 0.1.0, but each has more calls."""
-    if reported == "0.1.0":
-        with suppress(WorkloadManagerError, KeyError, TypeError):
-            calls = {call["command"].rpartition(".")[2] for call in remote.call("system.api_meta")["calls"]}
-            return next((release for call, release in FIRST_RELEASES.items() if call in calls), reported)
-    return reported
 
 
 def _version(theirs: str, ours: str) -> Check:

@@ -25,7 +25,7 @@ BelievedNode = Annotated[str, Option(metavar="NODE", help="The node to believe, 
 
 
 def _choose_node(session: Session, node: str) -> dict[str, str]:
-    """Return the argument for a typed node. Without one, none is sent, as earlier servers would refuse it."""
+    """Return the argument for a typed node."""
     return {"node_id": session.manager.nodes_resolve(name=node).node_id} if node else {}
 
 

@@ -1,13 +1,9 @@
 """Commands ask for the nodes that they need, and do not download the rest of a large farm."""
 
-import json
 import os
-import subprocess
 from collections import Counter
-from secrets import token_hex
 
 import pytest
-from support.machines.releases import command_of_release
 from support.world import key_of
 
 import workloadmanager
@@ -90,30 +86,3 @@ def test_the_server_reads_no_other_node_to_answer_for_one(server, cli):
     (found,) = server.nodes_find(node_id=NODE_IDS[3]).nodes
     assert (found.farm, found.images, found.reserved.ssd, found.free) == ("large", ["docker"], 10, listed.free)
     assert server.nodes_find(node_id=NODE_IDS[3], farm_id=1).nodes == []
-
-
-@pytest.mark.process
-@pytest.mark.parametrize(
-    ("commit", "expected_ids"), [("cf7ea1ae", [NODE_IDS[3]]), ("711fa72", NODE_IDS)], ids=["0.17.0", "0.1.0"]
-)
-def test_a_released_server_sends_the_node_or_else_its_farm(cli, folder, sent, monkeypatch, commit, expected_ids):
-    secret = token_hex()
-    secrets_file = folder / "secrets.toml"
-    secrets_file.touch(mode=0o600)
-    secrets_file.write_text(f'operator = "{secret}"')
-    command = [*command_of_release(commit, folder), "serve", "--json", "--listen", "tcp://127.0.0.1:0"]
-    with subprocess.Popen([*command, "--secrets", secrets_file], stdout=subprocess.PIPE) as process:
-        try:
-            address = json.loads(process.stdout.readline())["addresses"][0]["address"]
-            with workloadmanager.connect(address, secret=secret) as client:
-                client.phonebook.add(name="alice", public_key=key_of("alice").public_key)
-                add_farm(client)
-                assert client.directory.names_of([NODE_IDS[3], "unknown"]) == {NODE_IDS[3]: "rack-3"}
-            monkeypatch.delenv("WORKLOADMANAGER_STORE")
-            monkeypatch.setenv("WORKLOADMANAGER_CONNECT", address)
-            monkeypatch.setenv("WORKLOADMANAGER_SECRET", secret)
-            order(cli, "--node", "rack-3")
-            assert cli("node", "show", "rack-3", "--json").document["images"] == ["docker"]
-        finally:
-            process.terminate()
-    assert set(sent) == set(expected_ids)

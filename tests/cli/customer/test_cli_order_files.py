@@ -15,7 +15,7 @@ import workloadmanager
 from workloadmanager.common.amounts import size_in
 from workloadmanager.common.text_files import text_of
 from workloadmanager.drafts import Order
-from workloadmanager.errors import InputError, Problem
+from workloadmanager.errors import InputError
 from workloadmanager.signing import Key, seal
 
 from ..conftest import ALICE
@@ -259,32 +259,6 @@ def test_a_workload_takes_over_what_others_have(read):
     volumes = read(YAML + MERGED.lstrip("\n"))["volumes"]
     assert [volume["size"] for volume in volumes] == [2000, 1, 2, 9, 9, 3]
     assert [volume["type"] for volume in volumes[3:]] == [1, 1, 0]
-
-
-class Older:
-    """A server of version 0.1.0, which knows no dry runs and no idempotency keys."""
-
-    def __init__(self, manager):
-        self._manager = manager
-
-    def __getattr__(self, name):
-        return getattr(self._manager, name)
-
-    def reservation_register(self, *, reservation, **newer):
-        if newer:
-            raise InputError.of(Problem("is no argument of reservation_register", path=name) for name in newer)
-        return self._manager.reservation_register(reservation=reservation)
-
-
-def test_an_older_server_registers_too(manager, tmp_path):
-    """What it cannot do is refused."""
-    (tmp_path / "order.yaml").write_text(YAML, encoding="utf-8")
-    order = order_in(Older(manager), str(tmp_path / "order.yaml"), NOW)
-    for options in ({"once": True, "dry_run": False}, {"once": False, "dry_run": True}):
-        with pytest.raises(InputError, match="dry_run"):
-            order.register(**options)
-    registered, earlier = order.register(once=False, dry_run=False)
-    assert (str(registered.next_action), earlier) == ("create", 0)
 
 
 def test_a_variable_of_json_that_is_null_is_refused(manager, tmp_path):

@@ -8,7 +8,6 @@ from datetime import UTC, datetime
 import pytest
 
 import workloadmanager
-from workloadmanager.errors import NotFound
 from workloadmanager.signing import sign
 
 from ..conftest import ALICE, FARMER, NODE, TIDS, reservation_of_alice
@@ -155,21 +154,6 @@ def test_a_farmer_gets_the_command_with_which_a_machine_joins_and_others_do_not(
     line = cli("farm", "token", "hers", *login("alice")).out.splitlines()[0]
     assert re.fullmatch(r"sudo workloadmanager node join tcp://127\.0\.0\.1:\d+ \w{26}", line)
     assert "operator and the farmer" in cli("farm", "token", "green", *login("alice")).err
-
-
-@pytest.mark.usefixtures("grid", "served")
-def test_a_server_without_terms_still_takes_and_shows_prices(cli, monkeypatch):
-    call = workloadmanager.client.Client.call
-
-    def as_released(client, name, /, **arguments):
-        if name in ("farms_terms", "farms_accept") or "currency" in arguments:
-            raise NotFound(f"the server has no call {name}; its version may be older than this one")
-        return call(client, name, **arguments)
-
-    monkeypatch.setattr(workloadmanager.client.Client, "call", as_released)
-    assert "core 3.00 USD" in text_of(cli("farm", "edit", "green", "--price", f"USD:{FULL}"))
-    assert cli("farm", "show", "green", "--json").document["terms"] is None
-    assert "older" in cli("farm", "edit", "green", "--accept", "alice").err
 
 
 @pytest.fixture

@@ -290,30 +290,13 @@ def test_a_server_is_looked_at(examine, nobody):
                 assert {each.about for each in examine("--connect", address)} == {"actors"}
 
 
-@pytest.mark.parametrize(
-    ("reported", "lacks", "release", "advice"),
-    [
-        ("0.1.0", "sign_extend reservations_attention", "0.1.0", "ask its operator"),
-        ("0.1.0", "sign_extend", "0.1.0.post1", "ask its operator"),
-        ("0.1.0", "", "0.2.0", "ask its operator"),
-        ("99.0.0", "", "99.0.0", "upgrade this command"),
-    ],
-)
-def test_releases_are_told_apart_even_if_they_give_one_version(examine, monkeypatch, reported, lacks, release, advice):
-    """The server of this version stands in for the others: it tells their version, and hides what they lack."""
-    call, info, hidden = Client.call, Client.info, tuple(lacks.split())
-
-    def answer(client, name, /, **arguments):
-        reply = call(client, name, **arguments)
-        if name == "system.api_meta":
-            reply["calls"] = [each for each in reply["calls"] if not each["command"].endswith(hidden)]
-        return reply
-
-    monkeypatch.setattr(Client, "call", answer)
+@pytest.mark.parametrize(("reported", "advice"), [("0.1.0", "ask its operator"), ("99.0.0", "upgrade this command")])
+def test_the_side_that_is_behind_is_named(examine, monkeypatch, reported, advice):
+    info = Client.info
     monkeypatch.setattr(Client, "info", property(lambda own: info.fget(own) | {"workloadmanager_version": reported}))
     with workloadmanager.start(":memory:", gedis=Gedis(listen="tcp://127.0.0.1:0")) as manager:
         (found,) = examine("--connect", manager.addresses[0])
-    assert (found.about, f"the server has version {release}," in found.sentence) == ("version", True)
+    assert (found.about, f"the server has version {reported}," in found.sentence) == ("version", True)
     assert found.next.startswith(advice)
 
 

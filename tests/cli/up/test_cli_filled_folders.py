@@ -1,19 +1,15 @@
 """A writable folder with her files becomes a volume, unless that is more than her `up` has asked for."""
 
-import json
 import shutil
-import subprocess
 
 import pytest
 from support.composing import service_with
-from support.machines.releases import command_of_release
 
-import workloadmanager
 from workloadmanager import apps, drafts
 from workloadmanager.rules import options_in
 
-from ..apps import Shop, shop_in
-from ..conftest import NODE, SECRET, ask_at
+from ..apps import shop_in
+from ..conftest import NODE
 
 EARLIER = ("options", "change", "stop", "mounts", "hostname", "grace", "single_files")
 """The features of a node of 0.21.0."""
@@ -369,30 +365,3 @@ def test_the_plan_says_that_her_edit_replaces_what_the_app_has_written(shop):
     assert "If web has changed" not in shop.up("--memory web=2GiB").out
     shop.write("second", "data/settings.js")
     assert warning in shop.up("--dry-run --json").document["remarks"]
-
-
-@pytest.mark.process
-def test_a_server_of_0_21_gets_copies_although_its_node_could_fill_a_volume(keys, cli, monkeypatch):
-    project = keys.parent / "shop"
-    (project / "data").mkdir(parents=True)
-    (project / "data/settings.js").touch()
-    secrets = keys.parent / "secrets.toml"
-    secrets.touch(mode=0o600)
-    secrets.write_text(f'operator = "{SECRET}"')
-    with workloadmanager.start(str(keys.parent / "prepared"), packages=None) as manager:
-        shop = Shop(manager, cli, project)
-        shop.offer(*EARLIER, "filled")
-    shop.write(service_with("volumes: ['./data:/data']"))
-    shop.run(f"--store {keys.parent}/prepared bcdb export {keys.parent}/archive")
-    released = command_of_release("16fa12a0", keys.parent)
-    subprocess.run([*released, "bcdb", "import", keys.parent / "archive"], check=True)
-    serve = ["serve", "--json", "--listen", "tcp://127.0.0.1:0", "--secrets", secrets]
-    with subprocess.Popen([*released, *serve], stdout=subprocess.PIPE) as server:
-        try:
-            ask_at(json.loads(server.stdout.readline())["addresses"][0]["address"], monkeypatch)
-            monkeypatch.chdir(project)
-            for _ in ("the order", "a revision"):
-                printed = shop.up("--timeout 1", status=1).out  # as no node polls
-                assert "after this server is upgraded" in " ".join(printed.split())
-        finally:
-            server.terminate()

@@ -9,7 +9,7 @@ import pytest
 from support.revisions import App, container
 from support.world import key_of, node
 
-from workloadmanager.errors import NotFound, PermissionDenied, Unavailable
+from workloadmanager.errors import PermissionDenied, Unavailable
 from workloadmanager.node.trust._verify import Trust, known_customer, trust_key
 from workloadmanager.rules import with_fields
 from workloadmanager.schema import to_dict
@@ -56,9 +56,6 @@ class Server:
             raise error
 
         self.lies["reservation_revisions"] = fail
-
-
-OLD = NotFound("the server has no call reservation_revisions; its version may be older than this one")
 
 
 @pytest.fixture(autouse=True)
@@ -400,16 +397,9 @@ def test_the_key_that_signed_the_first_workload_is_pinned_and_not_the_phonebooks
     assert known_customer(tmp_path, "ALICE.3bot").key == key_of("alice").public_key
 
 
-@pytest.mark.parametrize("before", first_is_quick("upgrade", "older server"))
-def test_what_ran_unverified_pins_its_own_key_before_a_new_reservation_can(
-    new_world, server, trust, app, secret, before
-):
+def test_what_ran_unverified_pins_its_own_key_before_a_new_reservation_can(new_world, server, trust, app, secret):
     running = server.workloads_list().workloads
-    if before == "upgrade":
-        trust.adopt(map(to_dict, running))
-    else:
-        server.fails(OLD)
-        assert list(map(trust.verify, running)) == running
+    trust.adopt(map(to_dict, running))
     workload = forged_order(new_world, server, secret_environment={"LOOT": secret})
     assert "another customer used first" in refusal(trust, workload)
     server.lies.clear()
@@ -430,15 +420,7 @@ def test_what_ran_before_the_upgrade_verifies_unchanged(server, trust, tmp_path)
     assert known_customer(tmp_path, "alice.3bot").key == key_of("alice").public_key
 
 
-@pytest.mark.usefixtures("app")
-def test_a_server_cannot_pretend_to_be_old_once_the_node_has_verified_something(new_world, server, start):
-    verify_all(start(), server)
-    workload = server.polled(order_of(new_world, new_world.mallory).id, 1)
-    server.fails(OLD)
-    assert "no longer hands out signed texts" in refusal(start(), workload)
-
-
-def test_a_server_that_lacks_one_text_is_not_an_old_one(server, trust, app):
+def test_a_server_that_lacks_a_text_gets_nothing_run(server, trust, app):
     assert "no signed text" in refusal(trust, with_fields(server.polled(app.id, 4), workload_id="99-4"))
 
 
