@@ -16,7 +16,7 @@ from contextlib import redirect_stderr, suppress
 from itertools import chain
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias, get_args
 
-from ._command import OLD_OPTIONS, OLD_PURPOSES, PROGRAM, Group
+from ._command import PROGRAM, Group
 from ._files import read_logins
 from ._lazy import bcdb, client
 from ._session import Session
@@ -90,7 +90,7 @@ def _following(program: Group, line: Line) -> Items | None:
         return values and ((f"{flag}{value}", about) for value, about in values)
     if last.startswith("-"):
         options = [parameter for parameter in here.params if parameter.param_type_name == "option"]
-        return [(option.opts[0], option.help) for option in options if option.opts[0] not in OLD_OPTIONS]
+        return [(option.opts[0], option.help) for option in options]
     if isinstance(here, Group):
         return [(name, about.partition(".")[0]) for name, about in here.summaries()]
     return _values(parameter, last, given) if parameter else []
@@ -122,8 +122,7 @@ def _values(parameter: Any, typed: str, given: Mapping[str, str]) -> Items | Non
     kind = parameter.type_descriptor.annotation if is_new else parameter.type
     kind = (*get_args(kind), kind)[0]  # of the items of a list
     if choices := getattr(kind, "choices", None) or getattr(kind, "__members__", None):
-        old = OLD_PURPOSES if parameter.metavar == "PURPOSE" else ()
-        return [(str(choice), "") for choice in choices if str(choice) not in old]
+        return [(str(choice), "") for choice in choices]
     metavar = str(parameter.metavar).strip("[]")
     metavar = parameter.name.upper() if metavar == "ID" else metavar
     if metavar == "ID|APP":

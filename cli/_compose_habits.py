@@ -95,7 +95,7 @@ _OPTION_WAYS = (  # the commands, or none for all; their options; the way
     ("up down ps logs exec stop start restart", "-p --project-name", "put it before the command, or use --name"),
 )
 
-_TAIL = ("--tail", "--lines", "-n")
+_TAIL = ("--tail", "-n")
 _SPELLINGS = {  # by command, option and value
     ("up", "--pull", "always"): ["--pull"],
     ("up", "--pull", "missing"): [],
@@ -136,7 +136,7 @@ def respell(session: Any, words: list[str]) -> list[str]:  # noqa: ANN401 - type
 def _end_options(session: Any, words: list[str]) -> list[str]:  # noqa: ANN401 - as above
     """Put ``--`` before the command of ``exec`` or ``run``. As in Compose, that has options of its own.
 
-    ``run`` and the old name of ``exec`` also take some of their options after the command. Those must not be mixed.
+    ``run`` also takes some of its options after the command. Those must not be mixed.
     """
     options = [each for each in session.command.get_params(session) if each.param_type_name == "option"]
     start = _find_command({flag for option in options if not option.is_flag for flag in option.opts}, words)
@@ -144,7 +144,7 @@ def _end_options(session: Any, words: list[str]) -> list[str]:  # noqa: ANN401 -
     ended = [*words[:start], "--", *command]
     if not command:
         return words
-    if session.command.name == "exec" and session.parent.info_name != "workload":
+    if session.command.name == "exec":
         return ended
     own = {flag for option in options if option.name not in _ONLY_BEFORE_COMMAND for flag in option.opts}
     flags = _list_flags(command)

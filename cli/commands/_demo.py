@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     pass
 
 CALL_TIMEOUT = "The timeout of each call."
-CallTimeout = Annotated[float, Option("--timeout", "--patience", metavar="SECONDS", min=1, help=CALL_TIMEOUT)]
+CallTimeout = Annotated[float, Option("--timeout", metavar="SECONDS", min=1, help=CALL_TIMEOUT)]
 
 
 @command("demo", "", "--simulate", "--web", shared=())

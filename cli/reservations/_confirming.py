@@ -73,8 +73,6 @@ def check_reservation(
     session: Session, reply: ReservationWithStatus, signer: int, expected: Expected, *, as_farmer: bool
 ) -> None:
     """Show what a signature for a new reservation confirms. Raise `Conflict` if the signer expects something else."""
-    if expected.extension:
-        raise InputError("is for an extension: use reservation extend", path="--extension")
     first = reply.reservation.data_reservation.expiration_reservation
     payments = [
         payment

@@ -148,7 +148,7 @@ GUARDS = {
     "a rollback hides no data": Guard(
         add_a_volume,
         "out of sight",
-        "reservation rollback 2 --to 1",
+        "rollback 2 --to 1",
         lambda alice: alice.plan_rollback(2, to=1),
         "2/rollback",
         lambda _: {"to": "1"},
@@ -159,7 +159,7 @@ GUARDS = {
     "an earlier image hides no data": Guard(
         upgrade_to_postgres_18,
         "out of sight",
-        "reservation rollback 2 --to 1",
+        "rollback 2 --to 1",
         lambda alice: alice.plan_rollback(2, to=1),
         "2/rollback",
         lambda _: {"to": "1"},

@@ -7,7 +7,6 @@ from html import unescape
 
 import httpx
 import pytest
-from support.steps.commands import OLD_SPELLINGS
 from support.world import Clock, World
 
 from workloadmanager.server import Gedis
@@ -37,7 +36,6 @@ def sign(world, cli, folder):
 
     def type_command(reservation, purpose, person, *more, status=0, **query):
         line = read_command(world, reservation, purpose, person, **query)
-        assert not OLD_SPELLINGS.search(line)
         assert "--key" not in line
         key_file(folder / "keys" / "own.key", person.key)
         before = len(world.get(reservation).history)

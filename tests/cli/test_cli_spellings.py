@@ -3,7 +3,6 @@
 import re
 
 import pytest
-from support.steps.commands import OLD_SPELLINGS
 
 from workloadmanager.cli._app import application  # no doorway: the tree is the command line's own
 from workloadmanager.cli.commands.farmer._node_options import NodeOptions
@@ -44,7 +43,6 @@ def test_the_other_spelling_deletes_and_is_never_the_report_of_a_node(cli):
 @pytest.mark.parametrize(
     ("line", "name", "old_name"),
     [
-        ("demo", "--timeout", "--patience"),
         ("reservation watch 1", "--interval", "--every"),
         ("node run --farm 1", "--interval", "--every"),
         ("node run --farm 1", "--data-dir", "--folder"),
@@ -68,28 +66,6 @@ def test_a_new_unit_gets_the_new_names(folder):
 
 
 def test_logs_takes_the_short_options_of_docker():
-    logs = application().get_command(None, "workload").get_command(None, "logs")
+    logs = application().get_command(None, "logs")
     given = logs.make_context("logs", ["-f", "-n", "5", "1-1"], obj={}).params
     assert (given["follow"], given["lines"]) == (True, 5)
-
-
-def test_the_manual_the_pages_and_the_messages_have_one_spelling_of_each_command(repository):
-    """`test_cli_page_commands.py` has the commands that pages put together."""
-    folders = ("actors", "cli", "client", "directory", "drafts", "examples", "host", "node", "rules", "server", "web")
-    patterns = [
-        "README.md",
-        "docs/**/*.md",
-        "examples/*.md",
-        "examples/**/*.yaml",
-        "web/templates/*",
-        "web/static/*.js",
-    ]
-    patterns += [f"{folder}/**/*.py" for folder in folders]
-    declaration = re.compile(r'^OLD_OPTIONS = .*|Option\("--[a-z-]+", "--[a-z-]+"', re.MULTILINE)
-    found = {}
-    for pattern in patterns:
-        for file in repository.glob(pattern):
-            if old := OLD_SPELLINGS.search(declaration.sub("", file.read_text(encoding="utf-8"))):
-                found[str(file)] = old[0]
-    assert OLD_SPELLINGS.search("workloadmanager workload logs 1-1")
-    assert found == {}

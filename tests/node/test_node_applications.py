@@ -74,7 +74,7 @@ def mishaps(here, reservation):
 
 def delete(here):
     """Delete the reservation, and see that nothing is left of it."""
-    typed(here, "reservation delete 1 --key ./alice.seed")
+    typed(here, "down 1 --yes --key ./alice.seed")
     typed(here, "reservation watch 1 --until deleted --timeout 80")
     assert here.traces() == []
 
@@ -91,8 +91,8 @@ def test_nginx_before_an_app_with_postgresql_redis_and_a_migration_keeps_its_dat
         return here.laptop.fetch(f"{address}/visit", "--max-time", "60")
 
     assert visit() == "guestbook 1 migrations=1 postgres=1 redis=1 file=1"
-    assert typed(here, "workload logs 1/migrate") == "migration 1"
-    assert "GET /visit" in typed(here, "workload logs 1/web -n 1")
+    assert typed(here, "logs 1/migrate") == "migration 1"
+    assert "GET /visit" in typed(here, "logs 1/web -n 1")
     for visits, _ in enumerate(mishaps(here, reservation), 2):
         assert visit() == f"guestbook 1 migrations=1 postgres={visits} redis={visits} file={visits}"
     delete(here)
@@ -128,8 +128,8 @@ def test_a_customer_reads_and_follows_the_logs_of_a_database_that_failed(here):
     with pytest.raises(AssertionError, match=cause):
         typed(here, f"reservation watch 1 --until running --timeout {START}", timeout=START + 10)
     connect(here)
-    known = typed(here, "workload logs 1/db -n 100").count(cause)
-    argv = ("workloadmanager", "workload", "logs", "1/db", "-f", "-n", "100")
+    known = typed(here, "logs 1/db -n 100").count(cause)
+    argv = ("workloadmanager", "logs", "1/db", "-f", "-n", "100")
     follower = here.laptop.start("timeout", START, *argv, stdout=subprocess.PIPE, text=True)
     assert [cause in follower.stdout.readline() for _ in range(known + 1)] == [True] * (known + 1)
     assert known > 0

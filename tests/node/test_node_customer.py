@@ -41,13 +41,13 @@ def test_a_reservation_from_the_command_line_answers_to_its_customer(here):
     connect = re.search("sudo (wg-quick up .*)", out)[1].split()
     pages = re.findall(r"http://[0-9.]+", out)
     with pytest.raises(AssertionError, match=re.escape(f"sudo {' '.join(connect)}")):
-        typed("workload logs 1-1")
+        typed("logs 1-1")
     here.laptop.run(*connect)
     try:
         assert [here.laptop.fetch(page) for page in pages] == ["fresh bread"] * 2
-        assert typed("workload logs 1-2 --lines 1") == "\x1b[2Jopen"
-        assert r"\x1b[2Jopen" in here.laptop.run(*ON_A_TERMINAL, *COMMAND, "workload", "logs", "1-1")
-        with here.laptop.start(*COMMAND, "workload", "logs", "1-1", "--follow", stdout=subprocess.PIPE) as follower:
+        assert typed("logs 1-2 --tail 1") == "\x1b[2Jopen"
+        assert r"\x1b[2Jopen" in here.laptop.run(*ON_A_TERMINAL, *COMMAND, "logs", "1-1")
+        with here.laptop.start(*COMMAND, "logs", "1-1", "--follow", stdout=subprocess.PIPE) as follower:
             assert follower.stdout.readline() == b"\x1b[2Jopen\n"
             follower.interrupt()
         assert follower.returncode == 130

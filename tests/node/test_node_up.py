@@ -103,7 +103,7 @@ def test_five_services_keep_their_data_through_changes_a_stop_and_their_expiry(h
     assert visit(2) == "migrations=1 postgres=4 redis=4 file=4"
     assert int(here.inside(reservation, 2, "df --output=size -m /data | tail -1")) > 1500
 
-    typed(here, f"reservation rollback 1 --to 1 --key ./alice.seed --yes --timeout {START}")
+    typed(here, f"rollback 1 --to 1 --key ./alice.seed --yes --timeout {START}")
     assert visit(1) == "migrations=1 postgres=5 redis=5 file=5"
     assert others() == before
 

@@ -164,7 +164,7 @@ class ComposeCustomer(Customer):
         number = self.random.choice(plain)
         earlier = replace(self._revisions[number], size=self.project.size)
         is_moved = earlier.mountpoint and self.project.mountpoint not in ("", earlier.mountpoint)
-        command = ("reservation", "rollback", "notes", "--to", number, *SIGNED, "--timeout", PATIENCE)
+        command = ("rollback", "notes", "--to", number, *SIGNED, "--timeout", PATIENCE)
         if not self._revise(earlier, command, may_lose=bool(is_moved) or earlier.service != self.project.service):
             assert self.up(self.project)
 

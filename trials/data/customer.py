@@ -160,7 +160,7 @@ class Customer:
 
     def step_restart(self):
         def restart():
-            status, printed = self.run(("workload", "restart", self.get_writer().workload_id, *KEY))
+            status, printed = self.run(("restart", self.get_writer().workload_id, *KEY))
             assert not status or "is starting already" in printed, printed  # as in the first seconds after a boot
             return not status
 

@@ -26,7 +26,7 @@ class OrderFileCustomer(Customer):
     def step_update_and_roll_back(self):
         self.type(*self._prepare_up(IMAGE.replace(":1", ":2")))
         self.check()
-        self.sign("reservation", "rollback", self.app)
+        self.sign("rollback", self.app)
         assert self.run_beside_records("cat /version") == "1"
 
     def _prepare_up(self, image=IMAGE, mode="first"):

@@ -28,7 +28,7 @@ from ._up_files import Name, Owner
 
 Follow = Annotated[bool, Option("--follow", "-f", help="Go on with new lines, until Ctrl-C.")]
 TAIL = "Only the last lines of each service; all, or 0, for all."
-Lines = Annotated[int, Option("--tail", "--lines", "-n", metavar="N", min=0, max=999_999, help=TAIL)]
+Lines = Annotated[int, Option("--tail", "-n", metavar="N", min=0, max=999_999, help=TAIL)]
 Timestamps = Annotated[bool, Option("--timestamps", "-t", help="Begin each line with its time, in UTC.")]
 SINCE = "Only the lines of the last 10m or 2d, or since a time, as 2026-11-24T18:00Z; without a zone, it is local."
 MAX_LINE = 2**16  # bytes; an unfinished line of this length is printed without waiting for its end

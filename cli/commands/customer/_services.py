@@ -59,11 +59,8 @@ def select_services(owner: Owner, typed: Sequence[str], name: str, *, needs_serv
     With ``needs_service``, a single word is never an app.
     """
     session = owner.session
-    is_old_name = bool(session.parent and session.parent.info_name == "workload")
-    may_be_app = len(typed) == 1 and not (needs_service or is_old_name)
+    may_be_app = len(typed) == 1 and not needs_service
     words = [_respell_gwid(owner, word.strip(), may_be_app=may_be_app) for word in typed]
-    if is_old_name:
-        _require_one_workload(session, words)
     for word in words:
         if not all(word.split("/")):  # as from a variable that is not set
             raise InputError(f'"{printable(word)}" lacks a name; examples: db, choir, choir/db')
@@ -112,14 +109,6 @@ def _respell_gwid(owner: Owner, word: str, *, may_be_app: bool) -> str:
     if gwid is None or (may_be_app and find_numeric_name(owner.session, owner.key, word)):
         return word
     return f"+{gwid[1]}/{gwid[2]}"
-
-
-def _require_one_workload(session: Session, words: Sequence[str]) -> None:
-    """Refuse all but one workload under an old name. A script with an empty variable must not restart a whole app."""
-    if len(words) != 1:
-        session.fail("Name exactly one workload")
-    if "/" not in words[0]:
-        raise InputError(f'"{printable(words[0])}" is not a workload; examples: 7-2, 7/db, choir/db')
 
 
 def _select_in_app(owner: Owner, words: Sequence[str], name: str) -> Selection:

@@ -230,7 +230,7 @@ def test_an_app_with_a_full_repository_moves_through_another_one(choir):
 def test_an_app_with_a_failed_update_moves_after_a_rollback(choir):
     choir.sign("up --image web=broken:2", status=1)
     refuse(choir, MOVE, "roll back")
-    choir.sign("reservation rollback 2")
+    choir.sign("rollback 2")
     choir.sign(MOVE)
     assert choir.has_all_rows(3)
 

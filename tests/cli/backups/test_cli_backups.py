@@ -88,7 +88,7 @@ def test_backups_follow_the_volumes_through_changes_and_a_rollback(choir):
     choir.edit("rows: }", "rows: , more: }")
     choir.sign("up")
     assert list_mounts(choir) == ["/volumes/files", "/volumes/rows", "/volumes/more"]
-    choir.sign("reservation rollback 2 --hide-data db")
+    choir.sign("rollback 2 --hide-data db")
     assert list_mounts(choir) == ["/volumes/files", "/volumes/rows", "/volumes/more"]
     choir.edit(", more:/more", "")
     choir.edit(", more: }", "}")

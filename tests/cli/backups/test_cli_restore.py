@@ -164,7 +164,7 @@ def test_in_place_the_secrets_of_that_time_come_back_unless_she_wants_the_data_o
 @pytest.mark.long
 def test_no_later_revision_asks_for_a_restore_again(choir):
     choir.sign("restore")
-    for line in ("up --image web=nginx:1.28", "reservation rollback 2 --to 2", "stop", "start", "up --backup-every 2h"):
+    for line in ("up --image web=nginx:1.28", "rollback 2 --to 2", "stop", "start", "up --backup-every 2h"):
         assert "REPLACES" not in choir.sign(line)
     assert choir.status(2).backup.restored == 2
 

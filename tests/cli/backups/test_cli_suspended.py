@@ -19,7 +19,7 @@ def test_a_suspended_app_gets_backups_and_moves_with_all_rows(grid):
     assert "extend" not in listed
     assert "suspended" in grid.ask("restart", 1)
     assert "reservation 2 was suspended" in grid.ask("reservation renew choir --off")
-    assert "was suspended by its farmer" in grid.ask("workload exec 2/db true", 1)
+    assert "was suspended by its farmer" in grid.ask("exec 2/db true", 1)
     assert "suspended" in grid.run("reservation watch 2 --until running", 1)
     grid.edit("nginx:1.27", "nginx:1.28")
     assert "is suspended" in grid.sign("up --backup vault")

@@ -56,16 +56,16 @@ def test_a_file_that_was_put_elsewhere_is_named_without_its_place(cli, shop):
 def test_logs_are_only_read_inside_the_network(cli, grid, shop):
     """Nothing is sent anywhere else, as another computer could have the same address there."""
     shop()
-    refused = cli("workload", "logs", "1-1")
+    refused = cli("logs", "1-1")
     assert (refused.status, f"sudo wg-quick up {grid / 'keys' / 'shop.conf'}" in refused.err) == (1, True)
-    assert "1-2 has no logs" in cli("workload", "logs", "1-2").err
-    assert "has no workload 1-3" in cli("workload", "logs", "1-3").err
+    assert "1-2 has no logs" in cli("logs", "1-2").err
+    assert "has no workload 1-3" in cli("logs", "1-3").err
 
 
 def test_who_is_no_peer_is_told_so(cli, shop):
     shop("--no-access")
     assert "wg-quick" not in cli("reservation", "get", "1").out
-    assert "this computer is no peer" in cli("workload", "logs", "1-1").err
+    assert "this computer is no peer" in cli("logs", "1-1").err
 
 
 SHOP = "expiration_reservation: 30 days\ncontainers: [{flist: 'https://hub.example/shop.flist'}]\n"

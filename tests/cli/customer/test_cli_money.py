@@ -69,8 +69,8 @@ def test_a_farmer_is_shown_amount_reference_and_end_before_she_signs(shop):
     assert f'It is for "order 1 extension 1", until {date(end + 10 * DAY)}.' in shop.run("extend 1 --key farmer")
 
 
-@pytest.mark.parametrize("command", ["extend 1", "sign extend-paid 1"])
-def test_a_replaced_request_is_not_confirmed_without_its_end_or_amount(swapped, command):
+def test_a_replaced_request_is_not_confirmed_without_its_end_or_amount(swapped):
+    command = "extend 1"
     ten_days = date(swapped.first + 10 * DAY)[:10]
     for options in ("", "--json", "--extension 2", "--amount 10", "--amount '3285 USD'", f"--until {ten_days}"):
         refused = swapped.tries(f"{command} --key farmer {options}")
@@ -118,7 +118,7 @@ def test_a_co_signer_agrees_only_to_the_price_that_he_saw(shop):
     shop.run("extend 1 --for 10d --key alice")
     following = shop.run("get 1").rpartition("Next: workloadmanager reservation ")[2]
     shop.run("extend 1 --for 9y --key alice")
-    for line in (following, "extend 1 --key bob", "sign extend 1 --key bob"):
+    for line in (following, "extend 1 --key bob"):
         assert shop.tries(f"{line} --json").error["kind"] == "conflict"
     assert "The added time costs 3285.00 EUR" in shop.run("extend 1 --key bob --amount 3285")
     shop.run("extend 1 --for 20d --key alice")
@@ -171,17 +171,11 @@ def test_the_end_of_a_reservation_that_waited_is_shown_as_it_counts(shop):
     assert (shop.status().ends - first >= 9000, end in shop.run("get 1"), end[:16] in shop.run("list")) == (True,) * 3
 
 
-@pytest.mark.parametrize(
-    ("how", "said", "owed"),
-    [
-        ("--key alice", "30.00 EUR are paid for time that will not run, and are not paid back.", []),
-        ("--yes", "The farmer fred will have to return 30.00 EUR: the operator deleted it.", ["30.00 EUR"]),
-    ],
-)
-def test_a_deletion_says_first_what_happens_to_the_money(swapped, how, said, owed):
+def test_a_deletion_says_first_what_happens_to_the_money(swapped):
     assert "fred will have to return 30.00 EUR" in swapped.tries("delete 1").err
-    assert swapped.run(f"delete 1 {how}").splitlines()[0] == said
-    assert [each.amount for each in swapped.status().refunds] == owed
+    said = "The farmer fred will have to return 30.00 EUR: the operator deleted it."
+    assert swapped.run("delete 1 --yes").splitlines()[0] == said
+    assert [each.amount for each in swapped.status().refunds] == ["30.00 EUR"]
 
 
 def test_a_deletion_that_is_refused_announces_no_refund(swapped, monkeypatch):

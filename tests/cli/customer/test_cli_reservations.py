@@ -19,7 +19,7 @@ REGISTER = ("reservation", "register", "-")
 def test_the_words_of_the_options_are_those_of_the_rules():
     """They are written twice, so that a help text does not load the rules."""
     assert [str(state) for state in State] == [state.name for state in NextAction]
-    with_own_commands = {"suspend", "resume", "renew"}
+    with_own_commands = {"suspend", "resume", "renew", "extend-paid", "delete", "decline"}
     assert {str(purpose) for purpose in Purpose} | with_own_commands == {str(purpose) for purpose in RulesPurpose}
 
 
@@ -187,7 +187,7 @@ def test_a_watch_ends_with_the_state_or_with_the_time(cli):
     assert cli("reservation", "watch", "1", "--until", "deploy", "--json").document["next_action"] == 3
     finished = cli("reservation", "watch", "1", "--timeout", "0.1", "--every", "0.05", "--json")
     assert (finished.error["kind"], "is in deploy after 0.1 s" in finished.error["message"]) == ("unavailable", True)
-    cli("reservation", "sign", "delete", "1", "--key", "alice")
+    cli("down", "1", "--yes", "--key", "alice")
     cli("workload", "deleted", "1-1")
     assert "ended as deleted and cannot reach pay" in cli("reservation", "watch", "1", "--until", "pay").err
 
@@ -222,15 +222,13 @@ def test_who_deletes_a_reservation_reads_first_what_uses_it(cli, reservation):
     assert "Container 2-1 uses volume 1-1, which ends before it" in registered.out
     assert "Container 2-1 uses its volume 1-1." in cli("reservation", "get", "1").out
     assert "container 2-1 uses its volume 1-1): confirm with --yes" in cli("reservation", "delete", "1").err
-    assert "Container 2-1 uses its volume 1-1." in cli("reservation", "delete", "1", "--key", "alice").out
+    assert "Container 2-1 uses its volume 1-1." in cli("down", "1", "--yes", "--key", "alice").out
     assert "Container 2-1 uses volume 1-1, which is deleted." in cli("reservation", "get", "2").out
 
 
 @pytest.mark.usefixtures("deployed", "served")
-@pytest.mark.parametrize("decides", [["--yes"], ["--key", "alice"]])
-def test_a_reservation_is_deleted_by_the_operator_or_with_a_key(cli, decides):
+def test_a_reservation_is_deleted_by_the_operator(cli):
     refused = cli("reservation", "delete", "1")
     assert refused.status == 1
     assert "for everybody who uses it (0 of 1 ok, 1 pending): confirm with --yes" in refused.err
-    assert "threebot 2 may not sign" in cli("reservation", "delete", "1", "--key", "bob").err
-    assert "eservation 1 is being deleted." in cli("reservation", "delete", "1", *decides).out
+    assert "eservation 1 is being deleted." in cli("reservation", "delete", "1", "--yes").out

@@ -108,7 +108,7 @@ def test_a_changed_reservation_is_shown_as_it_is_now_and_can_be_extended(shop):
     assert ("container 5 (cache)" in out, "redis-server" in out, "as revision 2" in out) == (True, True, True)
     assert len(shop.run("reservation get 1 --json").document["data_reservation"]["containers"]) == 3
     assert "3 containers" in shop.run("reservation list").out
-    assert "wg-quick up" in shop.run("workload logs 1/cache", 1).err
+    assert "wg-quick up" in shop.run("logs 1/cache", 1).err
     shop.run("reservation extend 1 --for 10d --key alice")
     shop.run("reservation extend 1 --key alice")
     assert "Nothing differs" in shop.up().out
@@ -118,14 +118,14 @@ def test_a_rollback_runs_the_images_that_ran_then_and_keeps_the_volumes(shop):
     image = "docker://docker.io/library/nginx"
     shop.digests[f"{image}:1.27"] = OLD
     shop.up()
-    assert shop.run("reservation rollback 1 --yes --json", 1).error["kind"] == "conflict"
+    assert shop.run("rollback 1 --yes --json", 1).error["kind"] == "conflict"
     shop.digests[f"{image}:1.27"] = NEW
     shop.up("--pull --volume-size data=9GiB")
     shop.up("--image db=broken", 1)
-    shop.run("reservation rollback 1 --yes")
+    shop.run("rollback 1 --yes")
     assert (shop.runs["web"]["flist"], shop.runs["db"]["flist"][-11:]) == (f"{image}:1.27", "postgres:15")
-    assert shop.run("reservation rollback 1 --to 1 --json", 1).error["path"] == "--yes"
-    assert "Data is not rolled back" in shop.run("reservation rollback 1 --to 1 --yes").out
+    assert shop.run("rollback 1 --to 1 --json", 1).error["path"] == "--yes"
+    assert "Data is not rolled back" in shop.run("rollback 1 --to 1 --yes").out
     assert (shop.runs["web"]["flist"], shop.runs["data"]["size"]) == (f"{image}@{OLD}", 9)
     assert outcomes(shop) == ["ok", "ok", "reverted", "ok", "ok"]
 
@@ -136,13 +136,13 @@ def test_a_rollback_brings_a_removed_container_back_with_its_secrets(shop, monke
     shop.write(text.partition("  db:")[0])
     shop.up()
     monkeypatch.delenv("PASSWORD")
-    shop.run("reservation rollback 1 --yes")
+    shop.run("rollback 1 --yes")
     assert (shop.runs["db"]["workload_id"], shop.variables("db")) == (5, {"PASSWORD": "open sesame"})
     shop.write(text)
     assert "Nothing differs" in shop.up().out
     shop.write(text.partition("  db:")[0])
     shop.up("--delete-data data")
-    assert "which is deleted" in shop.run("reservation rollback 1 --to 1 --yes", 1).err
+    assert "which is deleted" in shop.run("rollback 1 --to 1 --yes", 1).err
 
 
 def test_a_deletion_of_data_that_waits_is_neither_replaced_nor_taken_back_by_the_same_file(shop):
@@ -167,6 +167,6 @@ def test_an_app_whose_workloads_have_no_names_is_rolled_back(shop):
     shop.up("order.yaml")
     shop.edit("nginx:1", "nginx:2", "order.yaml")
     shop.up("order.yaml")
-    shop.run("reservation rollback 1 --yes")
+    shop.run("rollback 1 --yes")
     assert shop.runs["1-1"]["flist"].endswith("nginx:1")
     assert "options" not in shop.text()

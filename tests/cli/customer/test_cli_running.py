@@ -34,7 +34,7 @@ def test_the_next_command_asks_for_the_signature_that_is_missing(cli):
         "Next: workloadmanager reservation extend 1 --key bob --until 2035-01-01" in cli("reservation", "get", "1").out
     )
     for name in ("bob", "carol"):
-        cli("reservation", "sign", "extend", "1", "--key", name)
+        cli("reservation", "extend", "1", "--key", name)
     hint = cli("reservation", "get", "1").out.splitlines()[-1]
     assert hint.startswith("Next: workloadmanager reservation extend 1 --key farmer --until 2035-01-01")
     assert "1 of 1 signed; reservation 1 runs until 2035-01-01" in cli(*hint.split()[2:]).out

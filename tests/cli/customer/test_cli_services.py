@@ -73,18 +73,10 @@ def test_a_restart_of_an_app_begins_with_what_others_depend_on_and_leaves_out_wh
     assert "Next: workloadmanager start 1" in shop.run("restart", 1).err
 
 
-def test_an_old_name_still_needs_one_workload_and_never_means_the_app_of_this_folder(shop):
-    for verb in ("logs", "restart"):
-        shop.run(f"workload {verb}", 2)
-        shop.run(f"workload {verb} 1/web 1/db", 2)
-        assert "is not a workload" in shop.run(f"workload {verb} shop", 1).err
-
-
-def test_options_after_the_command_belong_to_it_but_not_under_the_old_name(shop):
+def test_options_after_the_command_belong_to_it(shop):
     assert "--user: " in shop.run("exec web --user=! ls", 1).err
     assert "--user: " in shop.run("exec -T -u ! web ls", 1).err
     assert "offers no tools" in shop.run("exec web ls --user=! --help", 1).err
-    assert "--user: " in shop.run("workload exec 1/web ls --user=!", 1).err
 
 
 @pytest.fixture

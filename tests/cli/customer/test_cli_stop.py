@@ -156,7 +156,7 @@ def test_up_and_a_rollback_keep_an_app_stopped_with_its_new_services(shop):
     shop.edit("web:", "front:")
     assert "workloadmanager start 1" in shop.up("--image db=postgres:16").out
     assert stopped(shop) == {"front", "db"}
-    sign(shop, "reservation rollback shop --to 1")
+    sign(shop, "rollback shop --to 1")
     assert stopped(shop) == {"web", "db"}
 
 
@@ -164,7 +164,7 @@ def test_a_rollback_undoes_the_last_change_and_neither_a_stop_nor_a_start(shop):
     sign(shop, "stop")
     shop.up("--image web=nginx:1.28")
     sign(shop, "start")
-    sign(shop, "reservation rollback shop")
+    sign(shop, "rollback shop")
     assert shop.runs["web"]["flist"].endswith("nginx:1.27")
     assert stopped(shop) == set()
 

@@ -43,11 +43,10 @@ def archive():
         ("1/web", "1-1 is on no node"),
         ("shops/web", "there is shop"),
         ("shop/db", "it has web"),
-        ("web", "examples: 7-2, 7/db, choir/db"),
     ],
 )
 def test_a_container_is_found_by_the_names_that_its_customer_knows(cli, name, said):
-    refused = cli("workload", "restart", name, "--key", "alice")
+    refused = cli("restart", name, "--key", "alice")
     assert (refused.status, said in refused.err) == (1, True), refused.err
 
 
@@ -56,7 +55,7 @@ def test_a_node_without_ssh_is_named_as_the_reason_and_an_export_leaves_no_file(
     assert cli("reservation", "sign", "farmer", "1", "--key", "farmer").status == 0
     assert "offers no tools" in cli("workload", "export", "1-1", "/data", "data.tar").err
     assert list(grid.glob("data.tar*")) == []
-    refused = cli("workload", "logs", "1-1").err
+    refused = cli("logs", "1-1").err
     assert ("wg-quick up" in refused, "offers no tools" in refused) == (True, True)
 
 
@@ -67,7 +66,6 @@ def test_a_node_without_ssh_is_named_as_the_reason_and_an_export_leaves_no_file(
         ("forward 1-1 8080:0", "example: 8080:80"),
         ("forward 1-1 70000:80", "example: 8080:80"),
         ("forward 1-1 0.0.0.0:8080:80", "example: 8080:80"),
-        ("exec 1-1 --user=--privileged", "--user: "),
         ("export 1-1 data new.tar", "example: /data"),
         ("export 1-1 /data cut.tar", "already exists"),
         ("import 1-1 /data missing.tar", "there is no file"),

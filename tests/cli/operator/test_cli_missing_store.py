@@ -15,7 +15,6 @@ VALUES = {"PURPOSE": "farmer", "STATE": "ok", "KEY": "alice", "FILE": "new.yaml"
 VALUES |= {"FROM": "1-1:/data"}
 MORE = {"user edit": ["--name", "a"], "farm edit": ["--name", "a"], "node edit": ["--name", "a"], "node add": ["a"]}
 MORE |= {"run": ["--entrypoint", "sh"]}
-MORE |= {"workload logs": ["1-1"], "workload restart": ["1-1"]}
 MORE |= {"farm add": ["--farmer", "alice"], "workload export": ["out.tar"], "workload import": ["in.tar"]}
 
 

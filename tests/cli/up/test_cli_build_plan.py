@@ -107,7 +107,7 @@ def test_a_rollback_keeps_the_registry_and_knows_its_code(shop):
     shop.up("--image web=nginx")
     assert "web keeps its image" in shop.up().out
     assert "needs a registry" in shop.up("--build", 1).err
-    shop.run("reservation rollback 1 --yes --key alice")
+    shop.run("rollback 1 --yes --key alice")
     shop.write("hullo", "index.html")
     assert plan(shop, "")["web"].startswith("registry.example/alice/shop-web:")
 
@@ -178,8 +178,8 @@ def test_files_beside_the_code_need_her_word_if_the_node_cannot_say_that_there_a
     assert "give --delete-data web:/srv" in refused.err
     shop.up("--image web=shop:2 --delete-data web:/other", 1)
     shop.up("--image web=shop:2 --delete-data web:/srv/")
-    assert "give --delete-data web:/srv" in shop.run("reservation rollback 1 --yes", 1).err
-    shop.run("reservation rollback 1 --yes --delete-data web:/srv")
+    assert "give --delete-data web:/srv" in shop.run("rollback 1 --yes", 1).err
+    shop.run("rollback 1 --yes --delete-data web:/srv")
     shop.edit("services:", "x-workloadmanager: {skip_mounts: [.]}\nservices:")
     shop.up("--image web=shop:3 --delete-data web:/srv")
     assert "is lost" not in shop.up("--image web=shop:4").out

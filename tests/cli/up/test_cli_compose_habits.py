@@ -175,7 +175,7 @@ def test_an_older_node_is_named_as_the_cause(shop):
 
 
 def test_the_options_of_her_command_stay_with_it(shop, requests):
-    for verb in ("run", "exec", "workload exec"):
+    for verb in ("run", "exec"):
         shop.run(f"{verb} 1/web grep -i -e A -w /b", 1)
         assert b" ".join(requests[-1].argv) == b"grep -i -e A -w /b"
     assert "put -- before" in shop.run("run web rm -i a --user root", 2).err

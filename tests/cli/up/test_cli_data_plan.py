@@ -80,8 +80,7 @@ def test_data_moves_to_an_added_volume_without_a_warning_and_back_at_a_rollback(
     shop.is_on = True
     shop.up()
     assert (
-        "is copied from the volume rows to the container's own disk"
-        in shop.run("reservation rollback shop --yes --key alice").out
+        "is copied from the volume rows to the container's own disk" in shop.run("rollback shop --yes --key alice").out
     )
 
 
@@ -114,8 +113,8 @@ def test_a_rollback_that_takes_a_volume_away_needs_the_flag(shop):
     shop.up()
     write_db(shop, "volumes: ['rows:/files']", "notes")
     shop.up()
-    assert "--hide-data db" in shop.run("reservation rollback 1 --yes", 1).err
-    shop.run("reservation rollback Shop --yes --key alice --hide-data db")
+    assert "--hide-data db" in shop.run("rollback 1 --yes", 1).err
+    shop.run("rollback Shop --yes --key alice --hide-data db")
     assert shop.runs["db"]["volumes"] == []
 
 
@@ -259,7 +258,7 @@ def test_a_written_copy_is_named_when_it_gets_other_content_or_loses_its_service
     assert "The data of db in /data/ledger" not in shop.up("--memory db=2GiB").out
     shop.write("other", "data/ledger")
     assert "The data of db in /data/ledger goes out of sight" in shop.up().out
-    assert "--hide-data db" in shop.run("reservation rollback 1 --yes", 1).err
+    assert "--hide-data db" in shop.run("rollback 1 --yes", 1).err
     write_db(shop, "volumes: ['./data:/data']", "notes", "store")
     assert "--delete-data db" in shop.up(status=1).err
 

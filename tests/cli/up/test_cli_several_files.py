@@ -80,6 +80,6 @@ def test_a_command_that_reads_no_compose_file_refuses_one(shop):
     assert "does not take -f" in shop.run("-f prod.yaml reservation list", 2).err
 
 
-@pytest.mark.parametrize("start", ["run shop/web", "run --name shop web", "workload exec 1-1"])
+@pytest.mark.parametrize("start", ["run shop/web", "run --name shop web"])
 def test_the_option_of_a_program_is_not_dropped_as_a_compose_file(shop, start):
     assert "put -- before" in shop.run(f"{start} psql -f dump.sql", 2).err

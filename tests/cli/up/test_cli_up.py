@@ -187,7 +187,7 @@ def test_a_pull_that_was_reverted_is_not_asked_for_again(running, way_out):
     running.up("--pull")
     for _ in range(2):
         running.up("--pull --image web=broken", 1)
-    finished = running.up() if way_out == "up" else running.run("reservation rollback 1 --key alice --yes")
+    finished = running.up() if way_out == "up" else running.run("rollback 1 --key alice --yes")
     assert "no new pull of its image" in finished.out
     assert (running.options("web").pull, running.options("db").pull) == (1, 3)
 

@@ -144,7 +144,7 @@ def test_a_shell_has_a_terminal_with_its_size_and_ctrl_c(here):
         del screen[: screen.index(text.encode()) + len(text)]
 
     resize(31, 101)
-    argv = ("setsid", "--ctty", "--wait", *COMMAND, "workload", "exec", "1-3", "--key", "./alice.seed")
+    argv = ("setsid", "--ctty", "--wait", *COMMAND, "exec", "1-3", "--key", "./alice.seed")
     with here.laptop.start("env", "TERM=vt220", *argv, stdin=device, stdout=device, stderr=device) as shell:
         try:
             shows("# ")

@@ -28,7 +28,7 @@ services:
     volumes: ["data:/var/lib/postgresql/data"]
 volumes: {data: {}}
 """
-EXEC = "workload exec choir/db --key ./alice.seed --user postgres --"
+EXEC = "exec choir/db --key ./alice.seed --user postgres --"
 SQL = f"{EXEC} psql choir -v ON_ERROR_STOP=1 -Atc"
 FILL = "create table singers as select n, md5(n::text) || 'ü' as name from generate_series(1, 100000) n"
 DIGEST = "select count(*), md5(string_agg(n || name, '' order by n)) from singers"
@@ -72,7 +72,7 @@ def test_an_ordinary_user_exports_a_database_orders_again_and_imports_every_row(
     assert "does not exist" in typed(f'{SQL} "{DIGEST}"', 1)
     typed(f"{EXEC} pg_restore --clean --if-exists --single-transaction --dbname choir < choir.dump")
     assert typed(f'{SQL} "{DIGEST}"') == rows
-    assert "ready to accept connections" in typed("workload logs choir/db --key ./alice.seed")
+    assert "ready to accept connections" in typed("logs choir/db --key ./alice.seed")
     assert laptop.run("wg", "show", "interfaces") == ""
 
     typed("workload export choir/db /etc/postgresql-common etc.tar --key ./alice.seed")

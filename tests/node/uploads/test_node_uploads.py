@@ -99,7 +99,7 @@ def test_her_code_goes_live_on_one_server_and_comes_back_on_a_new_grid(grid, sha
         assert "uploading 1 of 2 layers" in choir.up()
         assert (visit(old), read_status(old).revision) == ("second", 2)
 
-        choir.type(f"reservation rollback 1 {SIGN}")
+        choir.type(f"rollback 1 {SIGN}")
         assert visit(old) == "first"
         assert "uploading" not in choir.up()
         choir.type(f"restore --at {first[:8]} --data-only {SIGN}")
@@ -138,7 +138,7 @@ def test_her_code_reaches_a_node_behind_nat_and_outlives_its_five_versions_in_sn
     for version in range(5):
         choir.write({"index.html": f"version {version}"})
         choir.up()
-    assert "it keeps up to 5 versions" in choir.type(f"reservation rollback 1 --to 1 {SIGN}", 1)
+    assert "it keeps up to 5 versions" in choir.type(f"rollback 1 --to 1 {SIGN}", 1)
     choir.type(f"restore --at {first[:8]} {SIGN}")
     assert visit(farm) == "first"
 

@@ -1,13 +1,7 @@
-"""All commands, their old spellings, and a way to run them without the extras."""
-
-import re
+"""All commands and a way to run them without the extras."""
 
 from workloadmanager.cli._app import application  # no doorway: the tree is the command line's own
 
-OLD_SPELLINGS = re.compile(
-    r"workload (logs|exec|restart)|reservation sign (delete|extend|decline)|reservation delete \S+ --key"
-    r"|--(install|show)-completion|--(every|patience)\b|(logs|--tail)\b.* --lines|(node \w+|--data-dir)\b.* --folder"
-)
 EXTRAS = ("dns", "jinja2", "psycopg", "psycopg_pool", "ptpython", "starlette", "uvicorn", "uvloop")
 PROGRAM = f"""
 import sys
