@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable
 from typing import TypeVar
 
 import msgspec
@@ -18,15 +17,6 @@ from ._routes import RemoteWorkload
 Answer = TypeVar("Answer")
 _MAX_ANSWER = 2**20  # bytes
 _MAX_DIAGNOSTICS = 4096  # bytes
-
-
-@contextmanager
-def advising_of_older_node(advice: str) -> Iterator[None]:
-    """Say what to do if a node does not know a request."""
-    try:
-        yield
-    except ssh_protocol.NotUnderstood as error:
-        raise Unavailable(f"its node has an older version, which cannot do this; {advice}") from error
 
 
 def run_tool(connection: client.SshConnection, request: ssh_protocol.Request, stdin: Iterable[bytes] = ()) -> bytes:
@@ -69,5 +59,5 @@ def list_written(
     """Return examples of the files that a container has written in a folder, and not to a volume."""
     request = ssh_protocol.Written(os.fsencode(folder), ignored)
     workload = RemoteWorkload(manager, gwid)
-    with advising_of_older_node("ask its farmer to upgrade it"), workload.connect(customer) as connection:
+    with workload.connect(customer) as connection:
         return [name.decode(errors="replace") for name in ask_node(connection, request, list[bytes])]

@@ -202,7 +202,7 @@ class NotUnderstood(InputError):
 def error_of(kind: str, message: str) -> WorkloadManagerError:
     """Return the exception for the error that a node has sent."""
     if kind == InputError.kind and message.startswith(NOT_UNDERSTOOD):
-        return NotUnderstood(message)
+        return NotUnderstood("its node has an older version, which cannot do this; ask its farmer to upgrade it")
     return _ERRORS.get(kind, Unavailable)(message)
 
 

@@ -7,7 +7,7 @@ from typing import Self
 
 from ... import drafts, rules
 from ...common.words import DAY
-from ...drafts.backups._checks import describe_replaced, warn_of_empty_folders, warn_of_old_node
+from ...drafts.backups._checks import describe_replaced, warn_of_empty_folders
 from ...models.replies import ReservationWithStatus
 from .._app import App, is_live, list_hosts, list_own_gwids
 from .._balance_checks import MAX_DAYS, count_covered_days
@@ -117,8 +117,6 @@ class CopyOrder:
             drafts.check_apart(store, list_hosts(reservation.data_reservation)[0])
         version = drafts.Version.read(manager, reservation.json)
         warnings = warn_of_empty_folders(manager, version, self.original_id, sources)
-        if self.restore.preload:
-            warnings += warn_of_old_node(manager, version)
         return replace(order, remarks=[*order.remarks, *warnings])
 
     def _list_own_names(self) -> list[str]:

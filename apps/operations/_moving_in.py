@@ -23,7 +23,6 @@ from ...errors import Conflict, WorkloadManagerError, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
-from ...rules.hosting._data_layout import LOGS_FEATURE
 from ...rules.hosting._signed_text import read_awaits_data
 from .._app import App, has_cosigners, list_hosts, list_own_gwids
 from .._context import Context, refuse_stale_plan
@@ -116,22 +115,12 @@ def move_in(context: Context, app: App, old: OldProject) -> App:
         old.check_at_rest()
         for source in old.sources:
             logs = old.find_logs(source) if source.is_file else None
-            if logs:
-                _require_node_for_logs(context.manager, app, source)
             _fill(context, base, source, logs)
         old.check_at_rest()
     except WorkloadManagerError as error:
         error.add_note("The app stays stopped, and its old data is unchanged. The same command goes on.")
         raise
     return context.wait(context.sign_unseen(start_with_data(context.manager, base, context.now)))
-
-
-def _require_node_for_logs(manager: Manager, app: App, source: Source) -> None:
-    nodes = [look_up_node(manager, node_id) for node_id in list_hosts(app.reservation.data_reservation)]
-    if any(node and LOGS_FEATURE not in node.features for node in nodes):
-        error = Conflict(f"{source.label} has rows in a log beside it, which a node before version 0.21 would lose")
-        error.add_note("Upgrade the node, or empty the log in the old container, with PRAGMA wal_checkpoint(TRUNCATE).")
-        raise error
 
 
 def _fill(context: Context, base: drafts.RevisionBase, source: Source, logs: OldLogs | None) -> None:

@@ -12,7 +12,6 @@ from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from ...rules import (
-    RECOVERY_FEATURE,
     VOLUMES_FOLDER,
     ContainerReport,
     WorkloadOptions,
@@ -22,13 +21,11 @@ from ...rules import (
 )
 from ...rules.hosting._build_record import BuildRecord
 from ...rules.hosting._data_copies import HOW_TO_KEEP, list_copied_folders, list_mounted_files, name_without
-from ...rules.hosting._data_layout import LOGS_FEATURE
 from ...rules.hosting._uploads import CODE_VOLUME
 from ...rules.validation._end_warnings import ends_too_early
 from ..finishing._images import ImageSettings
 from ..finishing._kept import has_copy, iter_boxes
 from ..finishing._sources import Sources
-from ..placement._nodes import features_of
 from ..revisions._base import Version, read_present
 from ..revisions._entries import ContainerEntry
 from ._repository import SESSION_TOKEN
@@ -143,10 +140,8 @@ def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sou
     """
     folders_by_service = {}
     reports = {}
-    versions = [copy]
     if original_id:
         original = read_present(manager, original_id, None)
-        versions.append(original.current)
         folders_by_service = list_loose_folders(original.reply.reservation, original.current, with_unused=False)
         results = original.reply.reservation.results
         reports = {parse_gwid(result.workload_id).workload_id: report_of(result) for result in results}
@@ -166,7 +161,7 @@ def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sou
     ]
     for service, paths in list_code_folders(copy).items():
         warnings.append(f"Warning: what {service} has written beside its code in {paths} is in no snapshot.")
-    return [*warnings, *_warn_of_copied_folders(copy), *_warn_of_lost_logs(manager, versions)]
+    return [*warnings, *_warn_of_copied_folders(copy)]
 
 
 def _warn_of_copied_folders(version: Version) -> Iterator[str]:
@@ -174,30 +169,6 @@ def _warn_of_copied_folders(version: Version) -> Iterator[str]:
         options = msgspec.convert(service.options, WorkloadOptions)
         if paths := printable(" and ".join(list_copied_folders(options, options))):
             yield f"Warning: what {service.name} has written to {paths} is in no snapshot. {HOW_TO_KEEP}."
-
-
-def _warn_of_lost_logs(manager: Manager, versions: Iterable[Version]) -> list[str]:
-    """Return a warning if a node of some versions has single files, and does not keep the logs of SQLite with them."""
-    paths = set[str]()
-    for version in versions:
-        for service in version.services.values():
-            files = service.options.get("single_files", ())
-            if files and LOGS_FEATURE not in features_of(manager, service.fields["node_id"]):
-                paths.update(files)
-    if not paths:
-        return []
-    files_text = printable(" and ".join(sorted(paths)))
-    loss = (
-        f"if SQLite has a -wal or a -journal beside {files_text}, the copy gets the file without it, and can lack rows"
-    )
-    return [f"Warning: {loss}. Both nodes need version 0.21 for that."]
-
-
-def warn_of_old_node(manager: Manager, version: Version) -> list[str]:
-    """Return a warning if the node of an app can damage the files that it restores over."""
-    if version.backup is None or RECOVERY_FEATURE in features_of(manager, version.backup.fields["node_id"]):
-        return []
-    return ["Warning: until its farmer upgrades it, its node can damage files with several hard links in a restore."]
 
 
 def describe_replaced(old: ReservationWithStatus) -> list[str]:

@@ -21,7 +21,7 @@ from ..revisions._data import add_data_plan
 from ..revisions._edits import copy_current, seal_for
 from ..revisions._propose import DELETE_DATA, Change, propose
 from ..revisions._rollback import add_rollback_data_plan, has_changed_since, roll_back_data
-from ._checks import compare_folders, review_backups, warn_of_old_node
+from ._checks import compare_folders, review_backups
 from ._container import Backups, add_to_revision, carry_over, write_login
 from ._originals import read_as_it_ran
 from ._repository import Repository
@@ -195,7 +195,7 @@ def restore_in_place(
         change = add_rollback_data_plan(manager, change, snapshot.revision, lambda _container: None)
     else:
         change = add_data_plan(manager, change, lambda _container: None, is_from_file=False)
-    return replace(change, remarks=[*change.remarks, *remarks, *warn_of_old_node(manager, present.current)])
+    return replace(change, remarks=[*change.remarks, *remarks])
 
 
 def _roll_back(

@@ -11,6 +11,7 @@ from ...models.documents import NodeEntry
 from ...models.manager import Manager
 from ...models.replies import FoundNode
 from ...rules import is_below
+from ...rules.hosting._offers import is_outdated
 from ...schema import near_miss
 from ..inputs._lookup import node_of
 from ..inputs._requirements import NO_GATEWAY
@@ -150,6 +151,8 @@ class Gateways:
             reason = "is in a farm that refuses you"
         elif not node.approved or node.paused:
             reason = "takes no new reservations, as its farmer paused it" if node.approved else "is not approved"
+        elif is_outdated(node.architecture, node.features):
+            reason = "takes no new reservations until its farmer upgrades it"
         elif not (gateway_hosts(entry := self._entry(node.node_id)) and sealed(entry, "")):
             reason = "has no address or no key, so no other node can connect to it"
         else:

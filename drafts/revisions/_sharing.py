@@ -11,12 +11,10 @@ from ...models.node_lookup import look_up_node
 from ...models.replies import FoundNode
 from ...rules.hosting._data_layout import is_within
 from ...rules.hosting._signed_text import Sharing
-from ...rules.validation._folders import MIRRORS_FEATURE, describe_danger, describe_unwritable
+from ...rules.validation._folders import describe_danger, describe_unwritable
 from ..inputs._share_syntax import SHARE, is_shared
 from ._base import RevisionBase, Version
 from ._entries import ContainerEntry
-
-_OLD_NODE = "Warning: if a writable share is on mergerfs, NTFS, NFS or SMB, first upgrade its node to version 0.21."
 
 
 def write_share_flags(sharing: Sharing) -> str:
@@ -78,8 +76,6 @@ def check_folders(manager: Manager, tid: int, new: Version, old: Version | None 
             problem = _explain_unshared(folder, shares)
             if node and is_writable:
                 problem = problem or _explain_unwritable(folder, node.unwritable)
-                if not is_known and MIRRORS_FEATURE not in node.features:
-                    warnings.append(_OLD_NODE)
             if problem:
                 if not (is_stopped or is_known):
                     raise InputError(problem, path=SHARE)

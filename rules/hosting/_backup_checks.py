@@ -5,17 +5,16 @@ Messages never quote a URL, as a wrong one may have a password.
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 
 from ...common.words import DAY
 from ...errors import Problem
 from ...schema import brief
-from ..reservation._backups import BACKUP_FEATURE, DEFAULT_KEEP_DAYS, RECOVERY_FEATURE, SNAPSHOT_ID, VOLUMES_FOLDER
+from ..reservation._backups import SNAPSHOT_ID, VOLUMES_FOLDER
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._formats import is_port, read_local_id, read_path
 from ..reservation._options import OPTIONS_PATH, Backup, Options, Restore, WorkloadOptions
-from ._offers import AVAILABLE, Availability
 
 _MIN_PERIOD = 60
 _MAX_PERIOD = 7 * DAY
@@ -53,37 +52,6 @@ def check_backups(options: Options, by_id: Mapping[int, WorkloadRef], revision: 
             yield from _check_independence(entry, options, path)
             if entry.restore:
                 yield from _check_restore(entry.restore, by_id, revision, f"{path}.restore")
-
-
-def check_other_nodes(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
-    """Check the gateways of an app with backups. Each verifies the whole text, and refuses options that it lacks."""
-    hosts = {node_id for ref in workloads if ref.is_backup for node_id in ref.node_ids}
-    if not hosts:
-        return
-    for ref in workloads:
-        for index, node_id in enumerate(ref.node_ids):
-            features = nodes.get(node_id, AVAILABLE).features
-            if node_id not in hosts and "options" in features and BACKUP_FEATURE not in features:
-                advice = "its farmer has to upgrade it, or choose another gateway"
-                yield Problem(f"node {node_id!r} takes no part of an app with backups; {advice}", ref.node_path(index))
-
-
-def check_recovery_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
-    """Check that all nodes have `RECOVERY_FEATURE`, if the backup container has an option that needs it."""
-    used = []
-    for options in (ref.options for ref in workloads if ref.options):
-        if options.backup and options.backup.keep_days != DEFAULT_KEEP_DAYS:
-            used.append("keep_days")
-        if options.restore and options.restore.discard_present:
-            used.append("discard_present")
-    if not used:
-        return
-    paths = {node_id: ref.node_path(index) for ref in workloads for index, node_id in enumerate(ref.node_ids)}
-    for node_id, path in paths.items():
-        features = nodes.get(node_id, AVAILABLE).features
-        if BACKUP_FEATURE in features and RECOVERY_FEATURE not in features:
-            advice = "its farmer has to upgrade it, or choose another node"
-            yield Problem(f"node {node_id!r} does not support {' and '.join(used)}; {advice}", path)
 
 
 def check_repository(url: str, path: str) -> Iterator[Problem]:

@@ -8,7 +8,7 @@ from ...errors import Problem
 from ...models.documents import Container
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
-from ..reservation._options import FILLED_FEATURE, OPTION_FEATURES, PRIVILEGES_FEATURE, list_latest_options
+from ..reservation._options import FILLED_FEATURE, OPTION_FEATURES
 from ..status._pools import Pool
 from ._registries import may_pull_from, registry_of
 from ._uploads import UPLOAD_FEATURE, is_uploaded
@@ -146,7 +146,7 @@ def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, A
                 message = f"node {node_id!r} shares no folders; there, give them to setup or node join, with --share"
                 yield Problem(message, ref.node_path(0))
             elif "ports" in lacking:
-                needs = "that needs version 0.21, and an owner: run setup there, or node join with --owner-id"
+                needs = "that needs an owner: run setup there, or node join with --owner-id"
                 yield Problem(f"node {node_id!r} opens no ports; {needs}", ref.node_path(0))
             elif lacking:
                 yield Problem(f"node {node_id!r} does not support {', '.join(lacking)}; {advice}", ref.node_path(0))
@@ -156,26 +156,18 @@ def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, A
             yield Problem(f"on node {node_id!r} it cannot find containers by name; {advice}", ref.node_path(0))
 
 
-def check_readers(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
-    """Check that gateways, and the other nodes of a reservation, can read the latest options of its workloads.
+def is_outdated(architecture: str, features: Collection[str]) -> bool:
+    """Return whether an offer is that of a real node before version 0.22. Other nodes name no architecture."""
+    return bool(architecture) and "options" in features and FILLED_FEATURE not in features
 
-    Each node verifies the whole text, and would refuse its own workloads for an option of another node's.
-    """
-    users = [ref for ref in workloads if ref.options and list_latest_options(ref.options)]
-    if not users:
-        return
-    names = sorted({name for ref in users if ref.options for name in list_latest_options(ref.options)})
-    hosts = {ref.workload.node_id for ref in users}  # `check_option_support` checks these
+
+def check_versions(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
+    """Check that no node of a new text is outdated. Such a node goes on with what it has, and gets nothing new."""
     paths = {node_id: ref.node_path(index) for ref in workloads for index, node_id in enumerate(ref.node_ids)}
     for node_id, path in paths.items():
-        if node_id not in hosts and not reads_latest_options(nodes.get(node_id, AVAILABLE).features):
-            advice = "its farmer has to upgrade it to version 0.22, or choose another gateway"
-            yield Problem(f"node {node_id!r} takes no part of an app with {' and '.join(names)}; {advice}", path)
-
-
-def reads_latest_options(features: Collection[str]) -> bool:
-    """Return whether a node can take part in a reservation with those options. One without any reads no text."""
-    return "options" not in features or FILLED_FEATURE in features or PRIVILEGES_FEATURE in features
+        node = nodes.get(node_id, AVAILABLE)
+        if is_outdated(node.architecture, node.features):
+            yield Problem(f"node {node_id!r} gets no orders and no changes until its farmer upgrades it", path)
 
 
 def _list_unsupported_options(ref: WorkloadRef, features: Collection[str]) -> list[str]:

@@ -133,16 +133,13 @@ def test_data_that_can_change_or_is_missing_is_refused_by_the_plan(alice, old, c
         alice.plan_up(from_docker=True)
 
 
-def test_a_database_file_brings_its_log_and_only_to_a_node_that_keeps_it(grid, alice, old):
+def test_a_database_file_brings_its_log(grid, alice, old):
     (grid.folder / "compose.yaml").write_text('services: {db: {image: "notes:1", volumes: ["./app.db:/app.db"]}}')
     old.containers.clear()
     old.create("db", "/app.db")
     for name in ("app.db", "app.db-wal"):
         old.pack(name, archive_name=f"{name}.tar")
     node = look_up_node(grid.manager, grid.north.key.node_id)
-    grid.north.offer([*node.features, "single_files"], ssh_port=node.ssh_port)
-    with pytest.raises(Conflict, match="has rows in a log beside it"):
-        alice.plan_up(from_docker=True).apply()
     grid.north.offer([*node.features, "single_files", "database_logs"], ssh_port=node.ssh_port)
     alice.plan_up(from_docker=True).apply()
     assert old.filled == {"/app.db": ["file", "file-wal", "file-log.json"]}

@@ -31,7 +31,11 @@ class DraftingWorld:
         self.manager.nodes_add(
             node={"node_id": key.node_id, "farm_id": 1, "address": address, "total_resources": total}
         )
-        usual = {"kinds": ["container", "volume", "network", "zdb"], "images": ["docker"], "features": ["options"]}
+        usual = {
+            "kinds": ["container", "volume", "network", "zdb"],
+            "images": ["docker"],
+            "features": ["options", "filled"],
+        }
         self.manager.nodes_offer(node_id=key.node_id, **usual | offer)
 
     def order(self, text, name="order.yaml", **sources):

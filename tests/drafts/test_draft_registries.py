@@ -172,7 +172,9 @@ def test_an_image_for_another_processor_is_refused(grid, registry, tag, made_for
 def test_an_image_for_a_level_of_amd64_needs_a_node_that_offers_it(grid, tried):
     with pytest.raises(InputError, match="only for amd64/v2, but node north has amd64"):
         tried("public:v2")
-    grid.add_node(NODE, "north", architecture="amd64", registries=["127.0.0.1"], features=["options", "amd64/v2"])
+    grid.add_node(
+        NODE, "north", architecture="amd64", registries=["127.0.0.1"], features=["options", "filled", "amd64/v2"]
+    )
     assert tried("public:v2").remarks == []
 
 

@@ -26,7 +26,6 @@ from ._streams import Archive, new_archive
 from ._up_files import Name, Owner
 
 _PLACE = "SERVICE:PATH, a path on this computer, or - for tar on"
-_OLD_NODE = "use workload export and workload import"
 
 
 @command("cp", "web:/app/settings.ini .", "pictures/. choir/web:/data/pictures", shared=NO_JSON)
@@ -50,7 +49,7 @@ def copy_files(
     if to_service and source != STANDARD and not exists(source):
         raise NotFound(f"there is no file {printable(source)}")
     gwid = select_service(Owner(session, key), from_service or to_service, name)
-    with apps.advising_of_older_node(_OLD_NODE), open_connection(session, gwid, key) as connection:
+    with open_connection(session, gwid, key) as connection:
         if to_service:
             _copy_in(connection, source, target, keeps_owners=archive, follows=follow_link, live=live)
         else:
@@ -79,14 +78,9 @@ def _is_folder(connection: client.SshConnection, path: str) -> bool:
     return True
 
 
-def _compare_kinds(connection: client.SshConnection, folder: str, listing: Iterable[bytes]) -> bool:
-    """Let the node refuse an archive that would replace a file of another kind. Return whether it knows that rule."""
-    try:
-        run_tool(connection, client.ssh_protocol.Compare(os.fsencode(folder)), stdin=listing)
-    except client.ssh_protocol.NotUnderstood:
-        sys.stderr.write("Warning: its node has an older version, so a copy can replace a file of another kind.\n")
-        return False
-    return True
+def _compare_kinds(connection: client.SshConnection, folder: str, listing: Iterable[bytes]) -> None:
+    """Let the node refuse an archive that would replace a file of another kind."""
+    run_tool(connection, client.ssh_protocol.Compare(os.fsencode(folder)), stdin=listing)
 
 
 def _copy_in(
@@ -95,8 +89,8 @@ def _copy_in(
     if source == STANDARD:
         with open_input(source) as stream:
             archive = Archive(stream, "the input")
-            knows_kinds = _compare_kinds(connection, target, apps.pack_files({}, keeps_owners=False))
-            request = client.ssh_protocol.Import(os.fsencode(target), stop=not live, quiet=knows_kinds)
+            _compare_kinds(connection, target, apps.pack_files({}, keeps_owners=False))
+            request = client.ssh_protocol.Import(os.fsencode(target), stop=not live, quiet=True)
             run_tool(connection, request, stdin=archive)
         return
     path = Path(source).resolve() if follows else Path(source)
@@ -115,8 +109,7 @@ def _copy_in(
 
 def _resolve(connection: client.SshConnection, path: str) -> str:
     resolved = bytearray()
-    with apps.advising_of_older_node("leave out -L, and name the target of the link"):
-        run_tool(connection, client.ssh_protocol.Resolve(os.fsencode(path)), resolved.extend)
+    run_tool(connection, client.ssh_protocol.Resolve(os.fsencode(path)), resolved.extend)
     return os.fsdecode(bytes(resolved))
 
 

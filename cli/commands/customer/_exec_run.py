@@ -12,7 +12,7 @@ from typer import Argument, Exit, Option
 
 from ....errors import InputError, NotFound, printable
 from ..._command import NO_JSON, command
-from ..._lazy import apps, client
+from ..._lazy import client
 from ..._session import Session
 from ...reservations._customer import OwnKey
 from ._connection import open_connection
@@ -52,8 +52,7 @@ def execute(
         tuple(map(os.fsencode, argv or ())), _check_user(user), _read_variables(variables), _check_workdir(workdir)
     )
     workload = select_service(Owner(session, key), service, name)
-    with apps.advising_of_older_node("instead of -e and -w, run sh -c 'cd FOLDER && NAME=VALUE COMMAND'"):
-        _run_command(session, workload, key, request, no_tty=no_tty)
+    _run_command(session, workload, key, request, no_tty=no_tty)
 
 
 @command("run", "synapse -- generate", "choir/web --entrypoint sh", shared=NO_JSON)
@@ -89,11 +88,7 @@ def run(
     workload = _select_ordered_service(Owner(session, key), service, name)
     if rm:
         complain("the command runs in the service's own container, so the files that it writes there stay")
-    advice = "use `workloadmanager exec` while the service runs"
-    if variables or workdir:
-        advice = "leave out -e and -w, or ask its farmer to upgrade it"
-    with apps.advising_of_older_node(advice):
-        _run_command(session, workload, key, request, no_tty=no_tty)
+    _run_command(session, workload, key, request, no_tty=no_tty)
 
 
 def _select_ordered_service(owner: Owner, service: str, name: str) -> str:

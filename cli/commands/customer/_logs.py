@@ -17,7 +17,7 @@ from typer import Exit, Option
 
 from ....errors import InputError, NotFound, Unavailable, WorkloadManagerError, printable
 from ..._command import NO_JSON, REFUSED, command
-from ..._lazy import apps, client, rules
+from ..._lazy import client, rules
 from ..._session import Session
 from ...reservations._access import connect_hint
 from ...reservations._customer import OwnKey
@@ -195,8 +195,7 @@ def _open_logs(target: Target, request: client.ssh_protocol.Logs) -> Iterator[Re
 
 
 def _read_over_ssh(connection: client.SshConnection, request: client.ssh_protocol.Logs, write: Write) -> None:
-    with apps.advising_of_older_node("leave out -t and --since, or ask its farmer to upgrade it"):
-        connection.run(request, write, escaping_writer_of(sys.stderr))
+    connection.run(request, write, escaping_writer_of(sys.stderr))
 
 
 def _read_in_tunnel(address: str, gwid: str, request: client.ssh_protocol.Logs, write: Write) -> None:

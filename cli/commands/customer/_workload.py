@@ -207,10 +207,7 @@ def import_archive(
     request = client.ssh_protocol.Import(_path_of(folder), stop=not live, replace=replace)
     with open_input(file) as stream:
         archive = Archive(stream, "the input" if file == STANDARD else file)
-        advice = "--live imports under the running program"
-        if replace:
-            advice = "ask its farmer to upgrade it; or stop the service, empty the folder with run, and omit --replace"
-        with apps.advising_of_older_node(advice), open_connection(session, gwid, key) as connection:
+        with open_connection(session, gwid, key) as connection:
             run_tool(connection, request, stdin=archive)
     session.say(None, f"Imported it into {folder} of {connection.label}.")
 

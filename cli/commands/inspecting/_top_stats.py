@@ -27,8 +27,7 @@ _INTERVAL = 2.0  # seconds between two tables of stats
 def list_processes(session: Session, services: Services = None, *, key: OwnKey = "", name: Name = "") -> None:
     """The ids of processes and users are those in the container. Its image needs no ps."""
     protocol = client.ssh_protocol
-    advice = "use `workloadmanager exec SERVICE ps`"
-    with _connect(Owner(session, key), services, name) as connections, apps.advising_of_older_node(advice):
+    with _connect(Owner(session, key), services, name) as connections:
         found = {
             service: apps.ask_node(connection, protocol.Top(), list[client.ssh_protocol.Process])
             for service, connection in connections.items()

@@ -38,6 +38,14 @@ def disk(world, size):
     return world.order(volumes=[{"workload_id": 1, "node_id": world.north.node_id, "size": size}])
 
 
+def test_a_real_node_before_0_22_keeps_what_it_has_and_gets_nothing_new(new_world):
+    new_world.register(disk(new_world, 1))
+    offer(new_world, new_world.north, features=["options", "change"], architecture="amd64")
+    assert "until its farmer upgrades it" in str(problems_of(new_world, disk(new_world, 2)))
+    offer(new_world, new_world.north, features=["options", "change", "filled"], architecture="amd64")
+    new_world.register(disk(new_world, 2))
+
+
 def test_a_node_is_found_with_its_offer_until_it_makes_another(new_world):
     more = {"features": ["options", "later"], "root_size": 2, "architecture": "arm64", "registries": ["10.0.0.5:5000"]}
     offer(new_world, new_world.north, **more)

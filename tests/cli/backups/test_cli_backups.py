@@ -279,14 +279,6 @@ def test_retention_and_memory_are_set_stay_and_go_along_with_a_move(choir):
     assert choir.south.options(3, "backup").backup.keep_days == 30
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("name", ["north", "gate"])
-def test_a_retention_is_refused_if_the_node_or_the_gateway_does_not_know_it(choir, name):
-    getattr(choir, name).offer(FEATURES[:-1], **({"gateway": "gw.example"} if name == "gate" else {}))
-    assert "does not support keep_days" in choir.sign("up --backup-keep 90d", status=1)
-    assert "Nothing differs" in choir.sign("up --backup-keep 30d")
-
-
 def test_a_session_token_goes_along_with_its_key(grid, monkeypatch):
     login = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_SESSION_TOKEN": "for an hour"}
     for name, value in login.items():

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from support.waiting import until
 
-from .conftest import DIGEST, FEATURES
+from .conftest import DIGEST
 from .steps import MOVE, SIGNATURES, WITH_BOB, interrupt, sell_south
 
 pytestmark = pytest.mark.sweep
@@ -26,18 +26,6 @@ def test_an_app_moves_with_its_name_its_public_name_and_all_rows(choir):
     choir.await_snapshot(3)
     choir.sign("move --node north")
     assert choir.has_all_rows(4)
-
-
-def test_the_plan_of_a_move_warns_of_the_log_of_a_mounted_database_until_both_nodes_keep_it(grid):
-    for node in (grid.north, grid.south):
-        node.offer([*FEATURES, "single_files"])
-    grid.edit("files:/files,", "files:/files, ./app.db:/app.db,")
-    grid.sign("up --node north --backup vault")
-    grid.await_snapshot(2)
-    for node in (grid.north, grid.south):
-        assert "a -wal or a -journal beside /app.db" in grid.sign(f"{MOVE} --dry-run")
-        node.offer([*FEATURES, "single_files", "database_logs"])
-    assert "-wal" not in grid.sign(f"{MOVE} --dry-run")
 
 
 @pytest.mark.long

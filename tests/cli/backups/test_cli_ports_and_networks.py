@@ -143,10 +143,10 @@ def test_a_port_of_another_app_is_refused_by_the_plan_until_that_app_stops(choir
 
 def test_the_ports_of_the_node_a_friend_and_an_older_node_are_refused_before_anything_is_signed(home):
     assert "only the owner of a node can open" in home.run("up --node north --open web --key bob --dry-run", 1)
-    assert "open ports, which need version 0.21" in home.sign("up --node gate --open web", 1)
-    assert "between apps, which need version 0.21" in home.sign("up --node gate --join backend", 1)
+    assert "open ports, which need an owner" in home.sign("up --node gate --open web", 1)
+    assert "between apps" in home.sign("up --node gate --join backend", 1)
     home.sign("up --node gate")
-    assert "opens no ports; that needs version 0.21" in home.sign("up --open web", 1)
+    assert "opens no ports; that needs an owner" in home.sign("up --open web", 1)
     assert "has to upgrade it" in home.sign("up --join backend", 1)
     home.gate.offer([*OFFERED, "ssh"], gateway="gw.example", ssh_port=222)
     assert "another --ssh-port" in home.sign("up --open web", 1)

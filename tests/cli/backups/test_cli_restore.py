@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from support.waiting import until
 
+from ..apps import ordering_copies
 from .conftest import DIGEST, FEATURES
 
 pytestmark = pytest.mark.sweep
@@ -285,7 +286,8 @@ def test_a_move_names_a_folder_that_is_still_a_copy(grid):
     (grid.folder / "data").mkdir()
     (grid.folder / "data/settings.js").write_text("hers")
     grid.edit("volumes: [files:/files,", "volumes: ['./data:/data', files:/files,")
-    grid.sign("up --node north --backup vault")
+    with ordering_copies():
+        grid.sign("up --node north --backup vault")
     assert "what web has written to /data is in no snapshot" in grid.sign("move --node south --dry-run")
 
 

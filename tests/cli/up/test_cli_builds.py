@@ -196,8 +196,8 @@ def list_calls(verb):
 
 def give_node_an_architecture(shop, architecture):
     for node in shop.manager.nodes_find().nodes:
-        offer = {name: getattr(node, name) for name in ("node_id", "kinds", "images", "features")}
-        shop.manager.nodes_offer(**offer, architecture=architecture)
+        offer = {name: getattr(node, name) for name in ("node_id", "kinds", "images")}
+        shop.manager.nodes_offer(**offer, features=[*node.features, "filled"], architecture=architecture)
 
 
 @pytest.mark.parametrize(

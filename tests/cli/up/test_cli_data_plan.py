@@ -6,7 +6,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from ..apps import shop_in
+from ..apps import ordering_copies, shop_in
 from ..conftest import NODE
 
 ROWS = "/var/lib/postgresql/data"
@@ -52,7 +52,11 @@ def test_the_registry_says_where_a_new_image_keeps_its_data(shop, monkeypatch):
             pass
 
     shop.folders["notes:old"] = ["/old"]
-    offer = {"kinds": ["container", "volume", "network"], "images": ["docker"], "features": ["options", "change"]}
+    offer = {
+        "kinds": ["container", "volume", "network"],
+        "images": ["docker"],
+        "features": ["options", "change", "filled"],
+    }
     shop.manager.nodes_offer(node_id=NODE.node_id, architecture="amd64", registries=["127.0.0.1"], **offer)
     with ThreadingHTTPServer(("127.0.0.1", 0), Registry) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
@@ -93,13 +97,10 @@ def test_a_database_with_pgdata_on_a_volume_gets_no_warning_and_needs_no_flag(sh
 def test_each_mount_that_the_file_takes_away_is_named(shop):
     write_db(shop, "volumes: ['rows:/files']", "notes")
     shop.up()
-    (shop.folder / "files").mkdir()
-    shop.write("text", "files/a.txt")
     reasons = {
         "": "that is no longer mounted",
         "volumes: ['rows:/srv']": "that is mounted at /srv instead",
         "volumes: ['other:/files']": "the volume other takes its place",
-        "volumes: ['./files:/files']": "the folder becomes a copy of files",
     }
     for fields, reason in reasons.items():
         write_db(shop, fields, "notes")
@@ -152,19 +153,6 @@ def test_a_volume_inside_another_one_gets_its_data_and_gives_it_back(shop):
     assert "The data of db in /data/uploads is copied from the volume rows to the volume other" in shop.up().out
     write_db(shop, "volumes: ['rows:/data']", "nginx")
     assert "/data/uploads is copied from the volume other to the volume rows" in shop.up().out
-
-
-def test_a_file_that_ran_on_an_older_node_still_does_and_keeps_its_host_name(shop):
-    shop.offer("options", "change")
-    write_db(shop, "volumes: ['rows:/data:ro'], stop_grace_period: 1m, hostname: rabbit")
-    printed = shop.up().out
-    assert "db can write to its read-only mounts, until the farmer upgrades its node" in printed
-    assert "db gets 10 seconds to stop" in printed
-
-    shop.offer("options", "change", "stop", "mounts", "hostname")
-    shop.up()
-    options = shop.options("db")
-    assert (options.read_only, options.stop_grace_period, options.hostname) == (("/data",), 60, "")
 
 
 @pytest.mark.long
@@ -229,7 +217,8 @@ def copy_ledger(shop, **report):
     shop.write("old", "data/ledger")
     write_db(shop, "volumes: ['./data:/data']", "notes")
     shop.reports["db"] = report
-    shop.up()
+    with ordering_copies():
+        shop.up()
 
 
 def test_the_files_that_a_program_keeps_beside_a_mounted_file_are_named_as_in_no_backup(shop):
@@ -259,7 +248,7 @@ def test_a_written_copy_is_named_when_it_gets_other_content_or_loses_its_service
     shop.write("other", "data/ledger")
     assert "The data of db in /data/ledger goes out of sight" in shop.up().out
     assert "--hide-data db" in shop.run("rollback 1 --yes", 1).err
-    write_db(shop, "volumes: ['./data:/data']", "notes", "store")
+    write_db(shop, image="notes", name="store")
     assert "--delete-data db" in shop.up(status=1).err
 
 

@@ -8,7 +8,7 @@ from support.composing import service_with
 from workloadmanager import apps, drafts
 from workloadmanager.rules import options_in
 
-from ..apps import shop_in
+from ..apps import ordering_copies, shop_in
 from ..conftest import NODE
 
 EARLIER = ("options", "change", "stop", "mounts", "hostname", "grace", "single_files")
@@ -30,7 +30,8 @@ def shop(keys, cli, monkeypatch):
 def run_with_copies(shop):
     """Order the app on a node of 0.21.0, and upgrade that."""
     shop.offer(*EARLIER)
-    printed = shop.up().out
+    with ordering_copies():
+        printed = shop.up().out
     shop.offer(*EARLIER, "filled")
     return printed
 
@@ -38,7 +39,8 @@ def run_with_copies(shop):
 def rent_with_copies(shop):
     """Do so at the node of somebody else."""
     shop.offer(*EARLIER)
-    shop.up(status=3)
+    with ordering_copies():
+        shop.up(status=3)
     shop.run("reservation sign farmer 1 --key farmer")
     shop.up()
     shop.offer(*EARLIER, "filled")
@@ -264,15 +266,14 @@ def test_a_volume_that_only_binds_a_folder_is_that_folder(shop):
 
 def test_on_an_earlier_node_the_folder_is_a_copy_and_each_plan_that_replaces_it_says_so(shop):
     shop.offer(*EARLIER)
-    assert "are upgraded to version 0.22" in " ".join(shop.up().out.split())
+    with ordering_copies():
+        shop.up()
     assert (shop.runs["web"]["volumes"], list(shop.options("web").copies)) == ([], ["/data/settings.js"])
     assert "Nothing differs" in shop.up().out
     assert AT_RISK in shop.up("--memory web=2GiB").out
     assert AT_RISK in plan_update(shop)
     assert AT_RISK in shop.run("rollback --yes --key alice").out
     assert AT_RISK not in shop.run("stop --yes --key alice").out
-    shop.edit("web:", "site:")
-    assert AT_RISK in shop.up("--dry-run --name shop").out
 
 
 def test_a_single_copied_file_puts_no_folder_at_risk(shop):

@@ -3,7 +3,7 @@
 import pytest
 from support.composing import service_with
 
-from ..apps import shop_in
+from ..apps import ordering_copies, shop_in
 
 EARLIER = ("options", "change", "stop", "mounts", "hostname", "grace", "single_files")
 """The features of a node of 0.21.0."""
@@ -32,9 +32,8 @@ def test_the_plan_says_that_a_new_file_replaces_one_that_the_app_has_made(shop):
 
 
 def test_the_plan_says_that_an_edit_replaces_what_the_app_wrote_before_its_folder_became_a_volume(shop):
-    shop.offer(*EARLIER)
-    shop.up()
-    shop.offer(*EARLIER, "filled")
+    with ordering_copies():
+        shop.up()
     assert "If web has changed" not in plan(shop)
     shop.write("second", "config/acl")
     assert REPLACES.format("/config/acl") in plan(shop)

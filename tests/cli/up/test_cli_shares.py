@@ -222,7 +222,7 @@ def test_a_single_file_that_comes_over_a_file_of_a_volume_or_goes_is_named_as_ou
 
 def test_a_node_without_single_files_refuses_a_new_app_with_one(shop):
     shop.write("services: {web: {image: 'nginx:1.27', volumes: ['./app.db:/app.db']}}")
-    assert "needs version 0.20" in shop.up("", 1).err
+    assert "data in a mounted file" in shop.up("", 1).err
 
 
 @pytest.mark.parametrize(
@@ -238,13 +238,6 @@ def test_a_dry_run_refuses_only_the_mounts_that_write_where_the_node_cannot(shop
     offer_shares(shop, "/srv", unwritable=unwritable)
     printed = shop.up(f"--share /srv/media --dry-run --role user:{TIDS['alice']} --login alice", 1 if way else 0)
     assert way in printed.err
-
-
-def test_a_dry_run_warns_of_a_node_that_cannot_write_to_all_file_systems(shop):
-    for is_old in (True, False):
-        printed = shop.up("--share /srv/media --dry-run")
-        assert ("first upgrade its node" in printed.out + printed.err) == is_old
-        offer_shares(shop, "/srv/media")
 
 
 @pytest.mark.parametrize("mode", ["RO", "readonly", "z, ro"])

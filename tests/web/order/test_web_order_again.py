@@ -144,14 +144,6 @@ def test_a_volume_that_two_containers_share_is_shared_again(grid, again):
     assert mounts == [(f"-{volume.workload_id}", "/data"), (f"-{volume.workload_id}", "/shared")]
 
 
-def test_a_copied_option_that_the_new_node_is_too_old_for_gets_a_warning(grid, review, again):
-    first = earlier(grid, {"stop_signal": "SIGINT"})
-    assert again(first)[1]["db"]["stop_signal"] == "SIGINT"
-    offer(grid, grid.south, features=["options"])
-    assert "db is stopped with the signal of its image" in Page(review(first, node=grid.south.node_id))
-    assert "stop_signal" not in again(first, node=grid.south.node_id)[1]["db"]
-
-
 def test_containers_with_public_addresses_get_them_again_in_a_new_network(grid, again):
     offer(grid, grid.north, public_ip6=True)
     data = order(grid)
