@@ -88,28 +88,6 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
             options["attempt"] = options.get("attempt", 0) + 1
 
 
-def postpone_hardening(made: Plan, present: RevisionBase) -> list[str]:
-    """Replace no container only to give it ``no_new_privileges``. Return a warning for each that goes on without.
-
-    Up to version 0.21, the key of that option was ignored, and an unchanged file must not restart what it has started.
-    """
-    listed = {entry["workload_id"]: entry for entry in made.data["options"]}
-    current = present.current.of("containers")
-    warnings = []
-    for container in made.spec.select("containers"):
-        fields = container.get_fields(made.data)
-        options = listed[fields["workload_id"]]
-        old = current.get(fields["workload_id"])
-        if old is None or not options.get("no_new_privileges"):
-            continue
-        as_before = {**options, "no_new_privileges": False, "stopped": old.options.get("stopped", False)}
-        if Entry(fields, as_before).orders() == old.orders():
-            del options["no_new_privileges"]
-            name = options.get("name") or f"workload {fields['workload_id']}"
-            warnings.append(f"Warning: {name} gets no-new-privileges only with its next change, or --force-recreate.")
-    return warnings
-
-
 def prevent_starts(made: Plan, present: RevisionBase | None) -> None:
     """Stop each service that the plan would start: a new one, a changed one, and one that is stopped now."""
     current = present.current.of("containers") if present else {}

@@ -30,7 +30,6 @@ def read_dns(reader: Reader, service: Service, mountpoints: Iterable[str]) -> No
         reader.note(service.part.get("dns"), f"{brief(', '.join(closed))} is left out: {reason}")
     if lines != _DEFAULT:
         service.files[RESOLV_CONF] = File("".join(f"{line}\n" for line in lines).encode())
-        service.has_dns = True
 
 
 def _read_words(reader: Reader, service: Service, key: str) -> list[str]:

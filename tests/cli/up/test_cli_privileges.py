@@ -3,7 +3,6 @@
 import io
 
 import msgpack
-import pytest
 
 from .services import shop
 
@@ -25,16 +24,3 @@ def test_a_service_gets_it_and_earlier_versions_then_refuse_the_archives_of_the_
     archive = io.BytesIO()
     shop.manager.store.export(archive)
     assert next(msgpack.Unpacker(io.BytesIO(archive.getvalue())))[2] == 16
-
-
-@pytest.mark.parametrize("change", ["--force-recreate", "--memory web=2GiB"])
-def test_a_service_that_runs_without_it_gets_it_with_its_next_change_and_up_says_so(shop, change):
-    assert "web runs without no-new-privileges, until the farmer upgrades its node" in harden(shop)
-    shop.offer(*FEATURES)
-    assert "web gets no-new-privileges only with its next change" in shop.up().out
-    assert shop.did == []
-    shop.run("stop web --yes --key alice")
-    shop.up("web")
-    assert not shop.options("web").no_new_privileges
-    assert "no-new-privileges only" not in shop.up(change).out
-    assert shop.options("web").no_new_privileges
