@@ -7,7 +7,6 @@ from decimal import Decimal
 import msgspec
 
 from ...bcdb import Reader, Transaction
-from ...bcdb.tables._archive_layout import BALANCES_LAYOUT, bar_earlier_versions
 from ...rules import Case, Posting, with_fields
 from ...rules.money._deposits import Deposit
 from ...rules.money._draws import BalanceKey, compare_draws
@@ -96,7 +95,6 @@ def book_receipt(transaction: Transaction, receipt: Receipt) -> None:
     other_farms = [farm_id for farm_id in balance.farm_ids if farm_id != deposit.farm_id]
     _put(transaction, Balance(balance.key, balance.amount + receipt.amount, (*other_farms, deposit.farm_id)))
     add_to_month(transaction, DEPOSIT_MONTHS, receipt.posting, 1)
-    bar_earlier_versions(transaction, BALANCES_LAYOUT)  # they would take draws for credit, and ask for them again
 
 
 def book_draws(transaction: Transaction, before: Case, after: Case) -> list[BalanceKey]:

@@ -10,13 +10,13 @@ import msgspec
 
 from ...errors import Conflict, InputError, Unavailable
 from . import _keys as keys
-from ._archive_layout import LATEST_LAYOUT
 from ._check import orphan_problems
 from ._records import Document, Key, Progress, Record, SignatureUse, counted, decode, encode
 from ._transaction import Transaction
 from ._view import COUNTERS, DOCUMENTS, HISTORY, PENDING, RESERVATIONS, SIGNATURES, TABLES, View
 
 ARCHIVE = 1  # the version of the archive's format
+LATEST_LAYOUT = 16  # in the header. A version refuses a layout that is higher than its own.
 _NAME = "workloadmanager.bcdb"
 _CHUNK_SIZE = 64 * 1024
 

@@ -14,7 +14,6 @@ from ...rules import WorkloadOptions
 from ...rules.hosting._data_layout import SINGLE_FILE
 from ..containers._arguments import list_single_files, normal_path
 from ..containers._volume_populate import is_empty, lock_volume, make_file
-from ..system._layout import claim_layout
 from ..system._mounts import clone_mounts, restrict_mounts
 from ..system._workload import LocalWorkload
 
@@ -28,7 +27,6 @@ def open_single_files(
     with ExitStack() as stack:
         trees = {}
         for target in list_single_files(options):
-            claim_layout(workload.folder.parent.parent, has_new_mounts=True)
             hers = options.files.get(target) if target in options.filled else None
             trees[target] = _clone(mounted[target], target, workload.uid_base, hers.content if hers else b"")
             stack.callback(os.close, trees[target])

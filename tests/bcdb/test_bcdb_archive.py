@@ -66,7 +66,7 @@ def test_an_archive_makes_the_same_store_again(filled, other):
     archive = archive_of(filled)
     header, *entries, end = msgpack.Unpacker(io.BytesIO(archive))
     kinds = [each[0] for each in entries]
-    assert header == ["workloadmanager.bcdb", 1, 3]
+    assert header == ["workloadmanager.bcdb", 1, 16]
     assert list(dict.fromkeys(kinds)) == ["reservation", "history", "pending", "signature", "counter", "document"]
     assert end[:2] == ["end", {kind: kinds.count(kind) for kind in kinds}]
     assert other.load(io.BytesIO(archive)) == 14

@@ -23,7 +23,7 @@ def test_a_node_that_has_run_keeps_the_ids_of_0_21_and_can_go_back(tmp_path):
     for customer in (1, 16_382, 32_766, 32_768):
         base = 2**31 + 65_536 * (customer % 32_767)
         assert (ids.find_base(customer), ids.find_zdb_user(customer)) == (base, base // 2)
-    assert int((tmp_path / "layout").read_text()) < 7
+    assert int((tmp_path / "layout").read_text()) == 7
 
 
 @pytest.mark.parametrize("folder", ["new", "workloads"])

@@ -6,7 +6,6 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-import msgpack
 import pytest
 from support.money import balances, deposit, disks, receipt, set_prices
 from support.world import NOW, World, user
@@ -126,19 +125,6 @@ def test_after_a_restore_receipts_give_the_same_balances_to_the_same_people(worl
         else:
             with pytest.raises(Conflict, match="another reference"):
                 restored.sign_deposit(**late)
-
-
-def test_after_a_deposit_archives_have_a_layout_that_versions_without_balances_refuse(world):
-    def read_layout(archive):
-        return next(msgpack.Unpacker(io.BytesIO(archive)))[2]
-
-    assert read_layout(world.content()) == 3
-    deposit(world, "5")
-    again = io.BytesIO()
-    with open_store(":memory:") as store:
-        store.load(io.BytesIO(world.content()))
-        store.export(again)
-    assert read_layout(world.content()) == read_layout(again.getvalue()) == 13
 
 
 @pytest.mark.process

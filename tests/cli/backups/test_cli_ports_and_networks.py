@@ -1,10 +1,8 @@
 """Open ports and shared networks through the life of an app, beside the other apps of its customer."""
 
-import io
 import json
 import re
 
-import msgpack
 import pytest
 
 from workloadmanager import apps
@@ -191,14 +189,6 @@ def test_an_app_that_is_restored_in_place_of_its_original_keeps_its_networks(cho
     choir.switch_off(choir.north)
     choir.sign("restore choir --node south")
     assert read_reach(choir.south, 3) == ({}, ["backend"])
-
-
-@pytest.mark.parametrize("flag", ["--open web", "--join backend"])
-def test_earlier_versions_refuse_the_archives_of_a_store_with_ports_or_networks(home, flag):
-    home.sign(f"up {flag}")
-    archive = io.BytesIO()
-    home.manager.store.export(archive)
-    assert next(msgpack.Unpacker(io.BytesIO(archive.getvalue())))[2] == 15
 
 
 def test_ps_says_why_a_service_has_failed_before_it_lists_ports_and_networks(home):

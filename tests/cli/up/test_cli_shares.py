@@ -1,8 +1,5 @@
 """Which mounts get the real folders of her own server, and how they keep them."""
 
-import io
-
-import msgpack
 import pytest
 from support.composing import problems_of, project_of
 
@@ -151,21 +148,6 @@ def test_only_the_farmer_of_a_node_gets_its_folders(shop):
 def test_a_node_with_shares_needs_an_owner(shop, tmp_path):
     refusal = shop.run(f"node run --farm green --data-dir {tmp_path} --share /srv/media --json", 1)
     assert refusal.error["path"] == "--owner-id"
-
-
-@pytest.mark.parametrize("is_revised", [False, True])
-def test_earlier_versions_refuse_the_archives_of_a_store_with_shared_folders(shop, is_revised):
-    def read_layout():
-        archive = io.BytesIO()
-        shop.manager.store.export(archive)
-        return next(msgpack.Unpacker(io.BytesIO(archive.getvalue())))[2]
-
-    shop.write("services: {web: {image: 'nginx:1.27', volumes: ['/srv/media:/data']}}")
-    if is_revised:
-        shop.up()
-    assert read_layout() == 3
-    shop.up("--share /srv/media")
-    assert read_layout() == 14
 
 
 def read_folder(tmp_path, source, share=(), present="/home/alice/app/media"):
