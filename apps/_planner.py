@@ -157,6 +157,8 @@ class Planner:
         draft = self._draft_project(project, digest_key)
         draft.find(self.base.reply.reservation.customer_tid)  # for the public names of the customer's other apps
         draft.refuse_unprotected()
+        if self.base.down:
+            drafts.check_sole_writer(self.manager, self.base)
         change = draft.revise(self.customer, self.base.id)
         if self.base.current.backup:
             change = drafts.add_review(self.manager, change)

@@ -43,7 +43,7 @@ _WAYS_OF_COMPOSE = {
 }
 _WAYS_OF_OTHER_TOOLS = {  # by the commands of Docker, Fly and Kamal
     "deploy redeploy launch apply update": "use up",
-    "destroy remove delete": "down deletes an app with its data, and stop keeps the data",
+    "destroy remove delete": "down -v deletes an app with its data, and down keeps the data",
     "app accessory container service stack": "leave that word out, as in workloadmanager logs; ls lists your apps",
     "apps": "use ls",
     "info details checks machine machines": "use ps",

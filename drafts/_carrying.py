@@ -67,7 +67,7 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
         number = fields["workload_id"]
         options = listed[number]
         service = options.get("name", "")
-        if stays_stopped(present, number) and service.lower() not in project.selected:
+        if stays_stopped(present, number, is_up=not project.selected) and service.lower() not in project.selected:
             options["stopped"] = True
         if (latest := made.earlier.get(container.index)) is None:
             continue

@@ -23,5 +23,5 @@ with connect(server, role=f"user:{user}", key=key) as wm:
     moved = client.plan_move(app, node="south").apply()
     print(f"It has moved from reservation {app.id} to {moved.id}.")
 
-    client.plan_down(app).apply()  # the move has left it stopped, with its old data
-    client.plan_down(moved).apply()
+    client.plan_down(app, volumes=True).apply()  # the move has left it stopped, with its old data
+    client.plan_down(moved, volumes=True).apply()

@@ -5,7 +5,8 @@ _moving_in gives a new app the data of its old containers
 _edits     names the local edits that do not reach its volumes
 _ordering  what all new reservations share: their place, their plan, and their login at a backup store
 _services  stop, start, restart and rollback
-_lifetime  down and extend
+_down      stops an app until its next up, or deletes it
+_extending asks for a later end
 _backups   backup stores, snapshots and repositories
 _restore   a snapshot in place, as a new app, or on another node
 _move      an app to another node, with its last write; `_copying` orders the copy for both

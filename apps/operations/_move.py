@@ -241,7 +241,8 @@ class _Move:
         elif backup.restored == new.current.number:
             context.sign_change(drafts.stop_replaced(context.manager, new, context.now))
             error.add_note(f"Both reservations are stopped. {new.id} has the data, and may have taken new writes.")
-            error.add_note(f"To go back: workloadmanager down {new.id}, and then workloadmanager start {self.old_id}")
+            error.add_note(f"To go back without those: workloadmanager start {self.old_id}")
+            error.add_note(f"To delete {new.id} with its data: workloadmanager down -v {new.id}")
 
     def _start_again(self, error: Exception) -> None:
         """Start what the move has stopped, and say so in the error that ends it."""

@@ -84,7 +84,7 @@ def plan_wait_for_start(context: Context, base: drafts.RevisionBase) -> Plan[App
     is_starting = base.waiting or any(workload.status == "pending" for workload in base.reply.status.workloads)
     if read_awaits_data(base.newest.text) is None or not is_starting:
         error = Conflict(f"{base.label} has this name, and its data is never overwritten", path="--from-docker")
-        error.add_note("To change it, leave this option out. To copy the data again, delete it first with down.")
+        error.add_note("To change it, leave this option out. To copy the data again, delete it first with down -v.")
         raise error
     summary = f"{base.label.title} has got its data already, so nothing is copied"
     plan = Plan[App](summary=summary, reservation_id=base.id, needs_confirmation=False)

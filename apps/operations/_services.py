@@ -34,17 +34,22 @@ def plan_stop_or_start(
         plan = planner.plan(drafts.start_containers(context.manager, planner.base, workload_ids, context.now, share))
     else:
         plan = planner.plan_action(action, workload_ids)
-    gwids = {rules.format_gwid(reservation_id, workload_id) for workload_id in workload_ids}
 
     def carry_out(context: Context) -> App:
         if action == "start":  # another copy of the app may have started since the plan was made
             drafts.check_sole_writer(context.manager, planner.base)
-        app = context.sign_planned(plan.change)
-        if not app.status.waiting:
-            _refuse_absent_nodes(context, app, gwids)
-        return context.wait(app, only=gwids)
+        return await_services(context, plan.change, workload_ids)
 
     return attach_steps(plan, context, carry_out)
+
+
+def await_services(context: Context, change: drafts.Change, workload_ids: Collection[int]) -> App:
+    """Sign a revision that stops or starts some services, and wait for them."""
+    app = context.sign_planned(change)
+    gwids = {rules.format_gwid(app.id, workload_id) for workload_id in workload_ids}
+    if not app.status.waiting:
+        _refuse_absent_nodes(context, app, gwids)
+    return context.wait(app, only=gwids)
 
 
 def _refuse_absent_nodes(context: Context, app: App, gwids: Collection[str]) -> None:

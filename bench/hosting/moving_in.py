@@ -87,7 +87,7 @@ class _Bench:
         if process.returncode:
             raise RuntimeError(printed.decode())
         self.peaks.append(peak)
-        self._grid.type_as_alice("down --yes")
+        self._grid.type_as_alice("down -v --delete-data all --yes")
         return seconds
 
     def copy_by_hand(self) -> float:

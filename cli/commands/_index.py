@@ -19,7 +19,7 @@ NOUNS = {
 """The nouns with their help."""
 SUMMARIES = {
     "up": "Run a Compose file or an order file, or apply its changes.",
-    "down": "Delete an app, with its volumes and their data.",
+    "down": "Stop an app until its next up; with -v, delete it with its data.",
     "ps": "List the services of an app: state, image and uptime.",
     "events": "List when and why the services of an app exited.",
     "logs": "Print the logs of an app, or of some of its services.",

@@ -33,7 +33,7 @@ def identify_app(manager: Manager, tid: int, app: str | AppKey) -> AppKey:
 def find_numeric_name(manager: Manager, tid: int, text: str) -> int | None:
     """Return the id of a customer's app with a name such as ``7`` or ``7-2``, if she has one.
 
-    One that is over counts, too. Otherwise a second ``down 7`` would delete another app.
+    One that is over counts, too. Otherwise a second ``down -v 7`` would delete another app.
 
     Raises:
         Conflict: as an id, the text means another reservation.

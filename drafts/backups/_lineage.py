@@ -31,6 +31,18 @@ def list_ancestors(manager: Manager, app: ReservationWithStatus) -> list[Reserva
     return [*list_ancestors(manager, replaced), app]
 
 
+def list_ended_namesakes(manager: Manager, tid: int, name: str, before: int = 0) -> list[ReservationWithStatus]:
+    """Return a customer's ended apps with a name that took backups, the oldest first. ``before`` limits their ids."""
+    if not name:
+        return []
+    listed = manager.reservation_list(customer_tid=tid, name=name, state=["delete", "deleted"], status=True)
+    return [
+        _read(manager, reservation.id)
+        for reservation, status in zip(listed.reservations, listed.statuses, strict=True)
+        if status.backup.repository and reservation.customer_signature and not 0 < before <= reservation.id
+    ]
+
+
 def find_successor(manager: Manager, reservation: Reservation) -> ReservationWithStatus | None:
     """Return the first live and signed reservation that replaces one, also through others that are over."""
     for member in list_line(manager, _read(manager, reservation.id)):
@@ -60,7 +72,8 @@ def _refuse_unless_stopped(present: RevisionBase, other: RevisionBase) -> None:
         reason = f"reservation {other.id} is an earlier copy of {present.id}, and is not stopped"
     if other.runs and not other.reply.status.expired:
         raise Conflict(f"{reason}; stop that first", next_step=f"stop {other.id}")
-    raise Conflict(f"{reason}; it would start once it is paid, so delete that first", next_step=f"down {other.id}")
+    advice = "it would start once it is paid, so delete that first, with its data"
+    raise Conflict(f"{reason}; {advice}", next_step=f"down -v {other.id}")
 
 
 def _read(manager: Manager, reservation_id: int) -> ReservationWithStatus:

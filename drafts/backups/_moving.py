@@ -158,17 +158,21 @@ def cut_over(
     sizes: Sizes | None = None,
 ) -> Change:
     """Build the revision that restores the last snapshot into a copy, and starts what ran in the original."""
-    idle_ids = old.current.services.keys() - list_active(old)
-    new_ids = renumber(old.current)
-    idle_labels = {old.current.services[old_id].name or new_ids[old_id] for old_id in idle_ids}
-    services = new.current.services.values()
-    starting = [service.id for service in services if (service.name or service.id) not in idle_labels]
+    starting = new.current.services.keys() - _find_copies(old, new, old.current.services.keys() - list_active(old))
     if find_missing_folders(old.current).missing_folders:
-        starting = []
+        starting = set()
     restore = Restore(snapshot, new.next, source.url)
     data = write_restore(manager, new, customer, _run_only(new, starting), restore, source)
+    data["down"] = sorted(_find_copies(old, new, old.current.down))
     grow_volumes(data, new.current, sizes or {})
     return propose(manager, new, data, (), now)
+
+
+def _find_copies(old: RevisionBase, new: RevisionBase, old_ids: Collection[int]) -> set[int]:
+    """Return the ids that some services of an app have in its copy."""
+    new_ids = renumber(old.current)
+    labels = {old.current.services[old_id].name or new_ids[old_id] for old_id in old_ids}
+    return {service.id for service in new.current.services.values() if (service.name or service.id) in labels}
 
 
 def _run_only(present: RevisionBase, running: Collection[int]) -> RevisionFields:

@@ -13,7 +13,7 @@ from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision, StatusSnapshot
 from ...rules.reservation._backups import find_last_sound
 from ..revisions._base import Version
-from ._lineage import list_line
+from ._lineage import list_ended_namesakes, list_line
 from ._store import list_stores
 
 
@@ -30,14 +30,28 @@ class Point(NamedTuple):
 
 
 def list_points(manager: Manager, app: ReservationWithStatus) -> list[Point]:
-    """Return the snapshots of all reservations and repositories of an app. The last has the newest data."""
-    line = [member for member in list_line(manager, app) if member.status.backup.snapshots]
+    """Return the snapshots of an app, after those of ended apps with its name. The last has the newest data."""
+    tid = app.reservation.customer_tid
+    line = list_line(manager, app)
+    return _list_points(
+        manager, tid, list_ended_namesakes(manager, tid, app.status.name, line[0].reservation.id) + line
+    )
+
+
+def list_left_points(manager: Manager, tid: int, name: str) -> list[Point]:
+    """Return the snapshots that a customer's ended apps with a name have left. The last has the newest data."""
+    ended = list_ended_namesakes(manager, tid, name)
+    return _list_points(manager, tid, ended) if ended else []
+
+
+def _list_points(manager: Manager, tid: int, members: Sequence[ReservationWithStatus]) -> list[Point]:
+    line = [member for member in members if member.status.backup.snapshots]
     dated = list[tuple[int, Point]]()
     for index, member in enumerate(line):
         replacements = [successor.reservation.epoch for successor in line[index + 1 :]]
         dated += _date_points(manager, member, replacements)
     points = [point for _, point in sorted(dated, key=lambda entry: entry[0])]
-    for store in list_stores(manager, app.reservation.customer_tid):
+    for store in list_stores(manager, tid):
         existing = store.repositories
         points = [point for point in points if point.url in existing or not store.destination.has(point.url)]
     return points

@@ -51,7 +51,8 @@ class RestoreSource:
         """Choose among the snapshots of an app. An id in place of its name leaves later reservations out."""
         meant = identify_app(manager, tid, name)
         app = find_app(manager, tid, meant)
-        points, warnings = _list_known_points(manager, app, is_by_id=isinstance(meant, int))
+        ancestors = [member.reservation.id for member in list_ancestors(manager, app)]
+        points, warnings = _list_known_points(manager, app, ancestors, is_by_id=isinstance(meant, int))
         owner, url = _find_latest_repository(app, points)
         repository = None
         silent = None  # the repository, if it has not answered
@@ -71,6 +72,7 @@ class RestoreSource:
                 error.add_note(warning)
             raise
         warnings += _explain_choice(points, point, at)
+        warnings += _mention_namesake(points, point, at, ancestors[0])
         if silent and point.url == silent.url:
             _refuse_ended_store(manager, tid, silent)
         if silent or repository is None or point.url != url:
@@ -134,19 +136,29 @@ def _explain_choice(points: Sequence[Point], chosen: Point, at: str) -> list[str
     return ["Later snapshots have what its failed update has left; --at latest takes the last of them."]
 
 
+def _mention_namesake(points: Sequence[Point], chosen: Point, at: str, first_id: int) -> list[str]:
+    """Return a line about the snapshots of an ended app with the same name. ``first_id`` begins the present app."""
+    earlier = [point for point in points if 0 < point.reservation_id < first_id]
+    if chosen in earlier:
+        return [f"That snapshot is of reservation {chosen.reservation_id}, an earlier app with this name."]
+    if earlier and not at.strip():
+        last = earlier[-1].reservation_id
+        return [f"Reservation {last}, an earlier app with this name, has snapshots, too; --from {last} takes its last."]
+    return []
+
+
 def _list_known_points(
-    manager: Manager, app: ReservationWithStatus, *, is_by_id: bool
+    manager: Manager, app: ReservationWithStatus, ancestors: Sequence[int], *, is_by_id: bool
 ) -> tuple[list[Point], list[str]]:
     """Return the snapshots that the server knows, and a warning if an id leaves out those with the newest data."""
     points = list_points(manager, app)
     if not (is_by_id and points):
         return points, []
-    ancestors = {member.reservation.id for member in list_ancestors(manager, app)}
+    own = [point for point in points if point.reservation_id in ancestors or point.reservation_id < ancestors[0]]
     newest = points[-1].reservation_id
-    warnings = []
-    if newest not in ancestors:
-        warnings.append(f"Warning: reservation {newest} has newer data of this app; --from {newest} takes that.")
-    return [point for point in points if point.reservation_id in ancestors], warnings
+    if points[-1] in own:
+        return own, []
+    return own, [f"Warning: reservation {newest} has newer data of this app; --from {newest} takes that."]
 
 
 def _find_latest_repository(app: ReservationWithStatus, points: Sequence[Point]) -> tuple[int, str]:

@@ -83,7 +83,7 @@ class BackupStore(NamedTuple):
         export = f"workload export {label.argument}/server /data/live backups.tar"
         if self.node_id in ended_nodes:
             message = f"the store {self.name} is deleted with its backups, and only its gateway is left"
-            raise Conflict(f"{message}; delete that, and order a new store", next_step=f"down {label.selection}")
+            raise Conflict(f"{message}; delete that, and order a new store", next_step=f"down -v {label.selection}")
         if gateway_id in lost_nodes and self.node_id not in lost_nodes:
             message = f"the gateway of the store {self.name} is lost; copy its repositories, and use another store"
             raise Conflict(message, next_step=export)

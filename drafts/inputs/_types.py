@@ -43,6 +43,7 @@ class _ExtraFields(HeadingFields, total=False):
     prices: list[PriceFields]
     kept: dict[str, str]  # the customer's copies of sealed values
     resume: list[int]  # the containers that only a move has stopped
+    down: list[int]  # the containers that the next `up` starts. A revision without it keeps those that stay stopped.
     awaits_data: bool
     needs_snapshot: int  # the revision that must not go on without a snapshot
     delete_logs: list[str]  # the logs of databases that this revision may delete

@@ -14,7 +14,7 @@ from ...models.documents import Data
 from ...models.fields import DataFields, ListedOptions, WrittenData
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision
-from ...rules.hosting._signed_text import Sharing, read_awaits_data, read_sharing
+from ...rules.hosting._signed_text import Sharing, read_awaits_data, read_down, read_sharing
 from ...rules.reservation._reports import list_pooled_ids
 from ...rules.status._labels import AppLabel
 from ...rules.status._workloads import refine_status
@@ -131,6 +131,11 @@ class Version:
         return {number for number, options in self.options.items() if options.get("stopped")}
 
     @cached_property
+    def down(self) -> set[int]:
+        """Those of `stopped` that ``down`` has stopped, and that the next ``up`` starts."""
+        return read_down(self.text) & self.stopped
+
+    @cached_property
     def kept(self) -> dict[str, str]:
         """The customer's copies of its sealed values."""
         return rules.read_kept(self.text)
@@ -194,6 +199,11 @@ class RevisionBase:
     def newest(self) -> Version:
         """The pending revision if there is one, or else the current one."""
         return self.waiting or self.current
+
+    @property
+    def down(self) -> set[int]:
+        """The services that the next ``up`` starts, also if a pending revision is to start them."""
+        return self.newest.down | (self.current.down - self.newest.stopped)
 
     def refuse_unfilled(self) -> None:
         """Raise `Conflict` if the app still awaits its data."""

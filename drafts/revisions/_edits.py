@@ -4,7 +4,7 @@ They need no private key, so the dashboard can write them for a customer who sig
 """
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from math import ceil
@@ -61,6 +61,7 @@ class Edits:
     sizes: dict[int, int] = field(default_factory=dict)  # of volumes, in GiB
     kept: Kept = field(default_factory=dict)  # from `make_copies`, for the secrets that are new
     share: Sequence[str] | None = None  # replaces the list of shared folders; the app then lacks none
+    down: Collection[int] | None = None  # replaces the containers that the next `up` starts
 
 
 def edit(manager: Manager, present: RevisionBase, edits: Edits, now: int) -> Change:
@@ -85,16 +86,22 @@ def edit(manager: Manager, present: RevisionBase, edits: Edits, now: int) -> Cha
         changes = edits.containers.get(fields["workload_id"], Edit())
         for mountpoint, size in changes.new_volumes.items():
             add_volume(manager, present, data, fields, mountpoint, size)
-    data["kept"] = edits.kept
-    if edits.share is not None:
-        data["share"] = edits.share
-        data["missing_folders"] = {}
+    _edit_extra_fields(data, edits)
     if sites:
         data["publish"] = sites
     change = propose(manager, present, data, (), now)
     if any(changes.moved_mounts or changes.new_volumes for changes in edits.containers.values()):
         return add_data_plan(manager, change, lambda _container: None, is_from_file=False)
     return change
+
+
+def _edit_extra_fields(data: RevisionFields, edits: Edits) -> None:
+    data["kept"] = edits.kept
+    if edits.share is not None:
+        data["share"] = edits.share
+        data["missing_folders"] = {}
+    if edits.down is not None:
+        data["down"] = sorted(edits.down)
 
 
 def seal_for(manager: Manager, container: Entry, text: str) -> str:

@@ -204,6 +204,7 @@ def _write_text(present: RevisionBase, data: RevisionFields, deleted: Collection
     listed_options = [options for options in listed_options if len(options) > 1]  # more than the workload id
     if listed_options:
         text["options"] = listed_options
+    _write_down(present, text)
     if present.current.name:
         text["name"] = present.current.name
     if devices:
@@ -217,6 +218,14 @@ def _write_text(present: RevisionBase, data: RevisionFields, deleted: Collection
     if copies := select_copies(text, present.current.kept | present.newest.kept | new_copies):
         text["kept"] = copies
     return text
+
+
+def _write_down(present: RevisionBase, text: SignedFields) -> None:
+    """Keep those services in the field ``down`` that stay stopped. One that is added to such an app joins them."""
+    stopped = {options["workload_id"] for options in text.get("options", ()) if options.get("stopped")}
+    added = stopped - present.latest_services().keys() if present.down else set()
+    if down := stopped.intersection(text.pop("down", present.down | added)):
+        text["down"] = sorted(down)
 
 
 def json_of(text: Mapping[str, object]) -> str:
@@ -233,7 +242,7 @@ def _dry_run(manager: Manager, present: RevisionBase, text: SignedFields, remark
     new_copies = text.get("kept", {}).keys() - present.newest.kept.keys()
     new = Version.read(manager, json_of(text))
     shares_anew = present.runs and new.sharing != present.newest.sharing
-    if new.orders() == present.newest.orders() and not (new_copies or shares_anew):
+    if new.orders() == present.newest.orders() and new.down == present.newest.down and not (new_copies or shares_anew):
         return Change(present, remarks=remarks)
     refuse_start_without_folders(present, new)
     if not present.runs:

@@ -45,14 +45,29 @@ def find_containers(present: RevisionBase, names: Iterable[str], *, with_depende
 
 
 def stop_containers(manager: Manager, present: RevisionBase, numbers: Collection[int], now: int) -> Change:
-    """Build the revision that stops some containers.
+    """Build the revision that stops some containers, until they are started by name.
 
     Raises:
         Conflict: one runs an earlier version. The revision would replace that by the one which has failed.
     """
+    return _stop(manager, present, numbers, present.down - set(numbers), now)
+
+
+def take_down(manager: Manager, present: RevisionBase, numbers: Collection[int], now: int) -> Change:
+    """Build the revision that stops some containers, and records those that ran for the next ``up``.
+
+    Raises:
+        Conflict: as for `stop_containers`.
+    """
+    current = present.current
+    return _stop(manager, present, numbers, current.down | (set(numbers) - current.stopped), now)
+
+
+def _stop(manager: Manager, present: RevisionBase, numbers: Collection[int], down: set[int], now: int) -> Change:
     _refuse_reverted(manager, present, numbers)
-    edits = {number: Edit(stopped=True) for number in _list_differing(present, numbers, stopped=True)}
-    return _propose_edits(manager, present, edits, now)
+    changed = {*_list_differing(present, numbers, stopped=True), *(down ^ present.newest.down).intersection(numbers)}
+    edits = {number: Edit(stopped=True) for number in changed}
+    return _propose_edits(manager, present, Edits(edits, down=down), now)
 
 
 def restart_containers(manager: Manager, present: RevisionBase, numbers: Collection[int], now: int) -> Change:
@@ -64,7 +79,7 @@ def restart_containers(manager: Manager, present: RevisionBase, numbers: Collect
     _refuse_reverted(manager, present, numbers)
     done = {parse_gwid(status.workload_id).workload_id for status in present.reply.status.workloads if status.done}
     edits = {number: Edit(is_new_attempt=True) for number in set(numbers) - done - present.current.stopped}
-    return _propose_edits(manager, present, edits, now)
+    return _propose_edits(manager, present, Edits(edits), now)
 
 
 def update_containers(manager: Manager, present: RevisionBase, numbers: Collection[int], now: int) -> Change:
@@ -74,7 +89,7 @@ def update_containers(manager: Manager, present: RevisionBase, numbers: Collecti
         image = present.current.services[number].fields["flist"]
         if image_form(image) == "docker" and "@" not in image:
             edits[number] = Edit(pulls_again=True)
-    return _propose_edits(manager, present, edits, now)
+    return _propose_edits(manager, present, Edits(edits), now)
 
 
 def _refuse_reverted(manager: Manager, present: RevisionBase, numbers: Collection[int]) -> None:
@@ -116,14 +131,14 @@ def start_containers(
         if number in numbers and workload.stopped:
             edits.setdefault(number, Edit(is_new_attempt=True))
     if not share:
-        return _propose_edits(manager, present, edits, now)
+        return _propose_edits(manager, present, Edits(edits), now)
     shares = sorted({read_share(text, is_alone=len(share) == 1, path=SHARE) for text in share} - {""})
     if not present.current.sharing.missing_folders:
-        change = _propose_edits(manager, present, edits, now)
+        change = _propose_edits(manager, present, Edits(edits), now)
         return replace(change, remarks=[*change.remarks, f"It lacks no folders, so {SHARE} is ignored; up takes it."])
     for number, folders in _select_missing(present, shares).items():
         edits.setdefault(number, Edit()).folders = folders
-    return _propose_edits(manager, present, edits, now, shares)
+    return _propose_edits(manager, present, Edits(edits, share=shares), now)
 
 
 def _select_missing(present: RevisionBase, shares: Sequence[str]) -> dict[int, dict[str, str]]:
@@ -150,9 +165,14 @@ def start_with_data(manager: Manager, present: RevisionBase, now: int) -> Change
     return propose(manager, present, data, (), now)
 
 
-def stays_stopped(present: RevisionBase, number: int) -> bool:
-    """Return whether a container is stopped after any other revision. A new one is, if all that exist are."""
+def stays_stopped(present: RevisionBase, number: int, *, is_up: bool = False) -> bool:
+    """Return whether a container is stopped after any other revision. A new one is, if all that exist are.
+
+    ``is_up`` says that the revision is an ``up`` of the whole app, which starts what is down.
+    """
     stopped = present.newest.stopped
+    if is_up:
+        stopped -= present.newest.down
     containers = present.newest.services
     if number in containers:
         return number in stopped
@@ -165,12 +185,10 @@ def _list_differing(present: RevisionBase, numbers: Iterable[int], *, stopped: b
     return [number for number in numbers if any((number in version) != stopped for version in versions)]
 
 
-def _propose_edits(
-    manager: Manager, present: RevisionBase, edits: dict[int, Edit], now: int, share: Sequence[str] | None = None
-) -> Change:
+def _propose_edits(manager: Manager, present: RevisionBase, edits: Edits, now: int) -> Change:
     if not present.runs:
         message = f"{present.label} is not deployed: it {present.reply.status.summary}"
         raise Conflict(message, next_step=present.label.status_command)
-    if not edits:  # an empty revision would take back the one that waits
+    if not edits.containers:  # an empty revision would take back the one that waits
         return Change(present)
-    return edit(manager, present, Edits(edits, share=share), now)
+    return edit(manager, present, edits, now)

@@ -6,7 +6,8 @@ The models keep their md5, so newer fields travel only in the JSON text that the
 - ``options``, whose entries `read_options` reads
 - ``publish``, whose entries `read_sites` reads
 - ``share`` and ``missing_folders``, which are a `Sharing`
-- ``prices``, ``grace``, ``kept``, ``replaces``, ``resume``, ``awaits_data``, ``needs_snapshot`` and ``delete_logs``
+- ``prices``, ``grace``, ``kept``, ``replaces``, ``resume``, ``down``, ``awaits_data``, ``needs_snapshot`` and
+  ``delete_logs``
 
 ``docs/reference/registration.md`` describes them.
 """
@@ -162,7 +163,16 @@ def read_kept(json: str) -> dict[str, str]:
 
 def read_resumed(json: str) -> set[int]:
     """Return the containers that a revision has stopped only for a move: the ids in its field ``resume``."""
-    listed = parse_json_object(json or "{}", "json").get("resume")
+    return _read_ids(json, "resume")
+
+
+def read_down(json: str) -> set[int]:
+    """Return the containers that are stopped only until the next ``up``: the ids in the field ``down``."""
+    return _read_ids(json, "down") if '"down"' in json else set()
+
+
+def _read_ids(json: str, field: str) -> set[int]:
+    listed = parse_json_object(json or "{}", "json").get(field)
     return {number for number in listed if isinstance(number, int)} if isinstance(listed, list) else set()
 
 

@@ -33,7 +33,8 @@ def is_requested(case: Case, event: events.Answered, now: int) -> bool:
     if has_only_gateways_left(case):
         number = case.reservation.id
         message = f"reservation {number} cannot run longer: its containers and volumes are deleted"
-        raise Conflict(f"{message}; delete the rest, and then restore it or order it again", next_step=f"down {number}")
+        advice = "delete the rest, and then restore it or order it again"
+        raise Conflict(f"{message}; {advice}", next_step=f"down -v {number}")
     if not any(can_extend(case, farmer, event.until) for farmer in case.running_farmers()):
         raise make_conflict(
             case, f"cannot run longer: the nodes of what ends at {moment(earliest)} are lost; order it again"

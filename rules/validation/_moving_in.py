@@ -11,7 +11,7 @@ from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 
 FILL_FEATURE = "fill"
-NOT_FILLED = "it has not got all of its data from Docker yet; repeat up --from-docker, or delete it with down"
+NOT_FILLED = "it has not got all of its data from Docker yet; repeat up --from-docker, or delete it with down -v"
 
 
 def check_awaited_data(current_text: str, text: str, workloads: Sequence[WorkloadRef]) -> list[Problem]:

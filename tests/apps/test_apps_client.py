@@ -79,9 +79,9 @@ def test_an_app_goes_through_its_whole_life_and_nothing_is_printed_or_written(gr
     restored = alice.plan_restore(app, at=snapshot.snapshot_id).apply()
     assert restored.status.backup.restored == restored.status.revision
 
-    alice.plan_down(app).apply()
+    alice.plan_down(app, volumes=True).apply()
     until(lambda: alice.get("choir").reservation.next_action == "deleted", "the deletion")
-    assert not alice.plan_down(app).needs_confirmation
+    assert not alice.plan_down(app, volumes=True).needs_confirmation
     assert alice.plan_backup_delete(app).apply() == app.status.backup.repository
     assert alice.list_snapshots(app) == []
     assert capsys.readouterr() == ("", "")
@@ -112,7 +112,7 @@ def test_a_plan_stores_nothing_and_its_text_is_what_gets_signed(grid, alice):
 def test_a_client_for_dry_runs_changes_nothing(choir):
     careful = apps.Client(choir.manager, ALICE, dry_run=True)
     with pytest.raises(Conflict, match="dry run"):
-        careful.plan_down("choir").apply()
+        careful.plan_down("choir", volumes=True).apply()
     with pytest.raises(Conflict, match="dry run"):
         careful.restart("choir")
     assert careful.get("choir").reservation.next_action == "deploy"
@@ -183,7 +183,7 @@ def test_a_plan_is_refused_once_its_app_has_got_another_revision(choir, alice):
 @pytest.mark.sweep
 def test_a_planned_deletion_is_refused_once_she_has_gone_back_to_that_app(choir, alice):
     moved = alice.plan_move("choir", node="south").apply()
-    delete_old = alice.plan_down(2)
+    delete_old = alice.plan_down(2, volumes=True)
     alice.plan_stop(moved).apply()
     alice.plan_start(2).apply()
     with pytest.raises(Conflict, match="nothing is deleted") as refusal:

@@ -264,9 +264,9 @@ def test_a_service_that_is_public_already_is_deployed_with_a_note_on_the_passwor
 def test_command_program_and_page_name_the_backups_that_go_with_a_store(grid, alice, open_page):
     deploy_with_backups(grid)
     warning = f"The backups in {grid.status(2).backup.repository} are deleted with this store."
-    assert warning in alice.plan_down("vault").warnings
+    assert warning in alice.plan_down("vault", volumes=True).warnings
     assert warning in open_page(f"/reservations/1/sign?purpose=delete&as={TIDS['alice']}")
-    assert warning in grid.sign("down 1")
+    assert warning in grid.sign("down -v 1")
 
 
 @pytest.mark.long

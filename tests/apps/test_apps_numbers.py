@@ -20,14 +20,14 @@ def preview(choir, monkeypatch):
 
 
 def test_a_text_that_fits_two_apps_is_refused_with_a_way_to_each(preview, alice):
-    lines = ["down 2", "stop 2/web", "restore 2", "restore choir --from 2", "move 2 --node south", "backup delete 2"]
+    lines = ["down -v 2", "stop 2/web", "restore 2", "restore choir --from 2", "move 2 --node south", "backup delete 2"]
     refusals = [preview.sign(line, status=1) for line in lines]
     refusals += [preview.ask(line, status=1) for line in ("ps 2", "backup list 2", "workload export 2/web / all.tar")]
     refusals.append(preview.run("reservation get 2", status=1))  # she has several keys, and names none
     for refusal in refusals:
         assert "write +2 for the one with that id, or +3 for the one with that name" in refusal
     with pytest.raises(Conflict):
-        alice.plan_down("2")
+        alice.plan_down("2", volumes=True)
     assert [preview.find(text) for text in ("+2", "+3", "+2/web", "--name 2")] == [2, 3, 2, 3]
     assert [alice.get(app).id for app in (2, "+2", alice.get(2), "3")] == [2, 2, 2, 3]
 
@@ -45,10 +45,10 @@ def test_in_its_folder_each_app_is_meant_by_itself(preview, monkeypatch):
 
 @pytest.mark.long
 def test_the_name_of_a_deleted_app_does_not_become_an_id(preview, alice):
-    preview.sign("down")
+    preview.sign("down -v")
     until(lambda: alice.get(3).reservation.next_action == "deleted", "the deletion")
     with pytest.raises(Conflict):
-        alice.plan_down("2")
+        alice.plan_down("2", volumes=True)
     preview.sign("restore --node north")
     assert (preview.status(4).name, preview.status(2).revision) == ("2", 1)
 

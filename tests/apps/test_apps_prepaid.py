@@ -22,7 +22,7 @@ NAME_CENTS = 50
 def market(grid, monkeypatch):
     """The grid without its store. Each farm has a farmer of its own, who offers balances."""
     monkeypatch.setattr("workloadmanager.apps._context.time", grid.clock)
-    grid.sign("down vault")
+    grid.sign("down -v vault")
     for farm in FARMS:
         grid.manager.phonebook.add(name=f"farmer{farm}", public_key=key_of(farm).public_key, tid=100 + farm)
         grid.manager.farms_edit(farm_id=farm, resource_prices=[{"currency": "EUR", "sru": CENTS[farm] / 100}])
@@ -89,7 +89,7 @@ def test_an_app_runs_for_a_year_on_one_deposit_for_each_farmer(market, alice):
     moved = alice.plan_move("choir", node="south").apply()
     assert market.has_all_rows(moved.id)
     wait_until(102)
-    alice.plan_down(first).apply()
+    alice.plan_down(first, volumes=True).apply()
     wait_until(171)
     alice.plan_up(volume_size={"rows": "25GiB"}).apply()
     snapshot = market.await_snapshot(moved.id)
@@ -97,7 +97,7 @@ def test_an_app_runs_for_a_year_on_one_deposit_for_each_farmer(market, alice):
     market.switch_off(market.south)
     wait_until(246)
     restored = alice.plan_restore("choir", node="north").apply()
-    alice.plan_down(moved).apply()
+    alice.plan_down(moved, volumes=True).apply()
     wait_until(365)
 
     assert (alice.get("choir").id, market.north.list_running(restored.id)) == (restored.id, ["db", "web"])

@@ -42,7 +42,7 @@ def test_a_plan_that_is_cancelled_beforehand_signs_nothing(choir, alice):
     cancel = threading.Event()
     cancel.set()
     before = to_dict(choir.status(2))
-    for plan in (alice.plan_stop(2), alice.plan_down(2), alice.plan_extend(2, duration="1d")):
+    for plan in (alice.plan_stop(2), alice.plan_down(2, volumes=True), alice.plan_extend(2, duration="1d")):
         with pytest.raises(apps.Cancelled):
             plan.apply(cancel=cancel)
     assert to_dict(choir.status(2)) == before
@@ -126,7 +126,7 @@ def test_a_plan_with_nothing_to_sign_is_refused_once_its_app_has_changed(choir, 
 def test_the_rest_of_a_restore_is_refused_once_its_reservation_is_deleted(alice):
     copy = alice.plan_restore("choir", node="south").apply()
     rest = alice.plan_restore("choir", node="south")
-    alice.plan_down(copy).apply()
+    alice.plan_down(copy, volumes=True).apply()
     with pytest.raises(Conflict, match="changed meanwhile"):
         rest.apply()
 

@@ -100,7 +100,7 @@ def test_a_reservation_lives_at_a_server(compare, cli, reservation, stores, tmp_
         both("reservation sign provision 2 --key bob")
         both("reservation sign farmer 2 --key farmer")
         both("workload result 2-1 --state ok --key node --data <b>")
-        both("down 2 --yes --key alice --json")
+        both("down -v 2 --yes --key alice --json")
         both("workload deleted 2-1 --json")
         assert "deleted" in both("reservation list --state deleted").out
         cli("key", "new", "dora", "--no-passphrase")

@@ -99,5 +99,5 @@ def test_a_change_that_its_node_gets_only_after_the_expiry_waits_for_the_extensi
 def test_down_deletes_an_expired_app(shop, clock):
     shop.up()
     expire(shop, clock)
-    shop.run("down --yes --key alice")
+    shop.run("down -v --yes --key alice")
     until(lambda: "deletes rows" in shop.did, "the deletion")

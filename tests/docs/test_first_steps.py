@@ -94,7 +94,7 @@ def test_each_command_prints_what_the_manual_shows_until_the_page_answers(grid, 
         terminal.type("workloadmanager logs")
         assert terminal.type("workloadmanager exec web echo inside") == "inside\n"
         terminal.type(f"wg-quick down {connect}")
-        terminal.type("workloadmanager down --yes")
+        terminal.type("workloadmanager down -v --yes")
         terminal.type("workloadmanager reservation watch 1 --until deleted --timeout 60")
 
 

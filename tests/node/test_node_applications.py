@@ -74,7 +74,7 @@ def mishaps(here, reservation):
 
 def delete(here):
     """Delete the reservation, and see that nothing is left of it."""
-    typed(here, "down 1 --yes --key ./alice.seed")
+    typed(here, "down -v 1 --yes --key ./alice.seed")
     typed(here, "reservation watch 1 --until deleted --timeout 80")
     assert here.traces() == []
 

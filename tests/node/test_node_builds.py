@@ -87,7 +87,7 @@ def test_her_code_goes_live_and_a_job_without_a_terminal_updates_it_with_the_old
     job.write({"app.py": code.replace('f"guestbook', 'f"songbook')})
     assert "as revision 2" in job.up(options)
     assert visit().startswith("songbook two words migrations=2 postgres=3")
-    job.type("down --yes")
+    job.type("down -v --delete-data all --yes")
 
 
 def test_an_image_that_can_be_pulled_runs_until_she_asks_for_a_build(farm):
@@ -104,7 +104,7 @@ def test_an_image_that_can_be_pulled_runs_until_she_asks_for_a_build(farm):
     site.write({"Dockerfile": f"{SITE}HEALTHCHECK --interval=1s --retries=1 CMD false\n", "index.html": "ill"})
     assert "went back to its earlier version" in site.up(status=1)
     assert site.read_page() == "hers"
-    site.type("down --yes")
+    site.type("down -v --delete-data all --yes")
 
 
 def test_an_image_that_is_not_there_is_pushed_after_a_login_and_only_with_her_consent(farm):
@@ -120,7 +120,7 @@ def test_an_image_that_is_not_there_is_pushed_after_a_login_and_only_with_her_co
     wiki.write({"index.html": "newer"})
     assert "the reservation keeps what it has" in wiki.up()
     assert wiki.read_page() == "newer"
-    wiki.type("down --yes")
+    wiki.type("down -v --delete-data all --yes")
 
 
 def test_the_fingerprint_has_the_files_that_podman_copies_and_no_others(farm):
@@ -180,7 +180,7 @@ def test_uploads_beside_the_code_stop_a_deploy_until_she_has_moved_them_to_a_vol
     album.type("workload import album/web /srv/media ../media.tar")
     album.up("--memory web=128MiB")
     assert album.type("exec web -- cat /srv/media/may/a /srv/index.html") == "hers\nthird"
-    album.type("down --yes")
+    album.type("down -v --delete-data all --yes")
 
 
 def test_neither_a_volume_nor_the_cache_keeps_old_code_unnoticed(farm):
@@ -196,7 +196,7 @@ def test_neither_a_volume_nor_the_cache_keeps_old_code_unnoticed(farm):
     blog.up()
     assert blog.read_page() == "second"
     assert blog.computer.run("podman", "ps", "--all", "--quiet") == ""
-    blog.type("down --yes")
+    blog.type("down -v --delete-data all --yes")
 
 
 @pytest.mark.parametrize("builder", ["rootless", "remote"])
@@ -224,4 +224,4 @@ def test_a_user_who_is_not_root_deploys_her_code(farm, builder):
         assert site.read_page() == edition
     images = "runuser -u ada -- env XDG_RUNTIME_DIR=/run/ada podman images --format {{.Repository}}"
     assert sum(builder in name for name in laptop.run(*images.split(), cwd="/").split()) == 3
-    site.type("down --yes")
+    site.type("down -v --delete-data all --yes")

@@ -118,7 +118,7 @@ def test_a_database_that_has_moved_since_the_backup_ends_as_one_copy_with_all_it
     assert set(choir.acknowledged) <= set(choir.visit("/tokens"))
     choir.check_database()
 
-    choir.type("down 2 --yes")
+    choir.type("down -v 2 --yes")
     choir.type("backup now")
     choir.sign("restore choir")
     assert set(choir.acknowledged) <= set(choir.visit("/tokens"))

@@ -117,6 +117,6 @@ def test_five_services_keep_their_data_through_changes_a_stop_and_their_expiry(h
     expire_for_a_day(here, reservation)
     assert visit(1) == "migrations=1 postgres=7 redis=7 file=7"
 
-    typed(here, "down --key ./alice.seed --yes")
+    typed(here, "down -v --key ./alice.seed --yes")
     typed(here, "reservation watch 1 --until deleted --timeout 80")
     assert here.traces() == []

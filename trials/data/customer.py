@@ -383,7 +383,7 @@ class Customer:
         self.end()
 
     def _delete(self, reservation):
-        self.type("down", reservation.id, *SIGNED)
+        self.type("down", "-v", "--delete-data", "all", reservation.id, *SIGNED)
         until(lambda: self.grid.world.state(reservation) == "deleted", "the deletion", PATIENCE)
 
     def _go_to_other_node(self, verb, *arguments):

@@ -173,10 +173,10 @@ def test_a_suspension_closes_its_port_until_it_ends(machine, home):
 
 
 def test_down_leaves_the_other_apps_running_and_gives_its_ports_back_to_docker(machine, home):
-    assert "heating" in home.run("workloadmanager down --yes", "database")
+    assert "heating" in home.run("workloadmanager down -v --delete-data all --yes", "database")
     machine.wait_for(lambda: not home.inside("heating", "control", "getent hosts db || true"), "the end of the name")
     assert home.inside("heating", "control", "mosquitto_sub -h mosquitto -t rooms/1 -C 1 -W 20") == "1"
-    home.run("workloadmanager down --yes", "forge")
+    home.run("workloadmanager down -v --delete-data all --yes", "forge")
     machine.wait_for(lambda: home.list_open_ports() == (1883, 9091), "the end of the forge")
     home.run("docker-compose start", "forge")
     machine.wait_for(lambda: home.list_open_ports() == TCP_PORTS, "the ports under Docker")

@@ -103,7 +103,7 @@ def _write_command(case: Case, purpose: Purpose, tid: int, number: int, until: i
     """Return the arguments of the equivalent command. They name the request, as the customer could replace it."""
     reservation_id = case.reservation.id
     if purpose is Purpose.delete:
-        return f"down {reservation_id}"
+        return f"down -v {reservation_id}"
     if purpose is Purpose.decline:
         return f"reservation decline {reservation_id}"
     if purpose not in EXTENDING:

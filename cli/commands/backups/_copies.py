@@ -28,4 +28,5 @@ def carry_out(run: Run, plan: apps.Plan[apps.App], question: str) -> None:
     app = run.carry_out(plan, question)
     old_id = app.status.replaces if app else 0
     if old_id and session.manager.reservation_get(reservation_id=old_id).next_action in rules.LIVE:
-        session.note(f"Once you have checked it, delete the old one: {session.command_line(f'down {old_id}')}", "")
+        command = session.command_line(f"down -v {old_id}")
+        session.note(f"Once you have checked it, delete the old one: {command}", "")

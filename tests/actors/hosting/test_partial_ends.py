@@ -108,6 +108,6 @@ def test_a_gateway_with_nothing_behind_it_is_not_extended_and_nobody_is_reminded
     app.work()
     with pytest.raises(Conflict, match="containers and volumes are deleted") as refusal:
         ask(app)
-    assert (refusal.value.next_step, app.status().tasks) == (f"down {app.id}", [])
+    assert (refusal.value.next_step, app.status().tasks) == (f"down -v {app.id}", [])
     confirm(app, new_world.frank)
     assert app.queued() == {}

@@ -130,7 +130,7 @@ def test_nothing_is_ordered_for_a_snapshot_whose_store_is_deleted_and_an_earlier
     earlier = grid.await_snapshot(2).snapshot_id[:8]
     grid.sign("up --backup vault")
     grid.await_snapshot(2)
-    grid.sign("down --name vault")
+    grid.sign("down -v --name vault")
     assert earlier in grid.follow(refuse(grid, f"restore --node south --backup {OTHER}", "is deleted, with its"))
     grid.sign(f"restore --node south --at {earlier}")
     assert grid.south.list_running(3) == ["db", "web"]

@@ -16,7 +16,7 @@ def home(grid):
     """The grid, where all farms are private, and the app runs."""
     for farm_id in (1, 2, 3):
         grid.manager.farms_accept(farm_id=farm_id, add=[TIDS["alice"]])
-    grid.sign("down vault")
+    grid.sign("down -v vault")
     grid.first_deploy = grid.sign("up --node north --publish web=choir")
     return grid
 
@@ -32,7 +32,7 @@ def test_from_the_first_up_to_down_she_reads_no_number(home):
     assert "App choir is stopped as revision 3.\n" in home.ask("ps")
     said += home.sign("start choir") + home.ask("ps cache --name choir", 1) + home.ask("port db 5432", 1)
     assert re.match(r"NAME +STATE", home.ask("ls").upper())
-    said += home.sign("down")
+    said += home.sign("down -v")
     assert "Delete app choir:" in said
     assert [line for line in said.splitlines() if NUMBERED.search(line)] == []
     assert "EXPIRES" not in home.ask("ls --all").upper()
@@ -60,7 +60,7 @@ def test_of_two_reservations_with_one_name_the_old_one_keeps_its_number(home):
     home.sign("backup store safe --node gate --size 10GiB")
     home.sign("up --backup safe")
     home.await_snapshot(2)
-    assert "delete the old one: workloadmanager down 2" in home.sign("move --node south")
+    assert "delete the old one: workloadmanager down -v 2" in home.sign("move --node south")
     assert "Reservation 2 (choir) is stopped" in home.ask("ps 2")
     assert "App choir runs" in home.ask("ps choir")
 

@@ -232,9 +232,9 @@ def test_the_largest_files_that_an_app_can_have_come_back(grid):
 def test_a_repository_outlives_its_app_until_it_is_deleted(choir):
     url = choir.status(2).backup.repository
     assert "still takes its backups there" in choir.sign("backup delete choir", status=1)
-    assert "Its backups stay" in choir.sign("down")
+    assert "Its backups stay" in choir.sign("down -v")
     assert url in choir.ask("backup list vault")
-    assert url in choir.ask("down --name vault --dry-run")
+    assert url in choir.ask("down -v --name vault --dry-run")
     choir.sign("backup delete choir")
     assert choir.gate.variables(1, "server") == {"BACKUP_REPOSITORIES": "", "BACKUP_DELETED": url.rpartition("/")[2]}
     assert "There is no snapshot" in choir.ask("backup list choir")
@@ -290,24 +290,24 @@ def test_a_session_token_goes_along_with_its_key(grid, monkeypatch):
 
 
 def test_down_says_what_the_last_snapshot_lacks_and_how_to_take_one(choir):
-    plan = choir.ask("down --dry-run")
+    plan = choir.ask("down -v --dry-run")
     assert " old, and what was written since is lost." in plan
     assert "workloadmanager backup now 2" in plan
     assert "workloadmanager stop 2" in plan
     assert "https://choir.gw.example goes offline." in plan
     assert "It publishes" not in plan
     stop_with_snapshot(choir, 2)
-    plan = choir.ask("down --dry-run")
+    plan = choir.ask("down -v --dry-run")
     assert "has all that its services wrote before they stopped" in plan
     assert "backup now" not in plan
     choir.sign("up --backup none")
-    plan = choir.ask("down --dry-run")
+    plan = choir.ask("down -v --dry-run")
     assert "Its backups are off, so what was written in the last " in plan
     assert "backup now" not in plan
 
 
 def test_commands_name_the_backups_of_a_deleted_app_while_there_are_some(choir):
-    choir.sign("down")
+    choir.sign("down -v")
     until(lambda: choir.manager.reservation_get(reservation_id=2).next_action == "deleted", "the deletion")
     for line in ("ps", "ps choir", "logs choir/web"):
         assert "workloadmanager restore choir" in choir.ask(line, status=1)

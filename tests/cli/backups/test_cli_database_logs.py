@@ -41,4 +41,4 @@ def test_plans_warn_of_a_second_writer_of_a_shared_database_and_of_the_log_that_
     assert warning not in grid.ask("up --dry-run")
     file.write_text(SHARED.partition("  notes:")[0])
     assert warning in grid.ask("up --dry-run")
-    assert warning in str(apps.Client(grid.manager, ALICE).plan_down("choir").warnings)
+    assert warning in str(apps.Client(grid.manager, ALICE).plan_down("choir", volumes=True).warnings)

@@ -64,8 +64,8 @@ def test_an_app_of_which_only_the_gateway_was_extended_is_neither_awaited_nor_so
     assert "(choir) has ended" in shown
     assert "only its gateway is left; delete that, too" in shown
     assert "its part on north has ended" in grid.run("reservation watch 2 --until running --timeout 20", status=1)
-    assert "down 2" in grid.ask("reservation extend 2 --for 30d", status=1)
-    grid.sign("down 2")
+    assert "down -v 2" in grid.ask("reservation extend 2 --for 30d", status=1)
+    grid.sign("down -v 2")
     assert grid.status(2).ends == 0
 
 
@@ -101,5 +101,5 @@ def test_a_replaced_app_has_no_reminder_for_as_long_as_its_successor_lives(choir
     choir.sign("move choir --node south")
     pass_days(choir, 29)
     assert list_reminders(choir) == {3}
-    choir.sign("down 3")
+    choir.sign("down -v 3")
     assert list_reminders(choir) == {2}

@@ -20,7 +20,7 @@ def moved(choir):
 
 def test_the_name_restores_the_data_of_a_deleted_successor_though_the_stopped_app_has_a_later_snapshot(moved):
     stop_with_snapshot(moved, 3)
-    moved.sign("down")
+    moved.sign("down -v")
     moved.sign("up --backup-every 2h")
     assert moved.await_snapshot(2).time > moved.status(3).backup.last
     assert "reservation 3 has newer data" in moved.ask("restore 2 --dry-run")
@@ -31,7 +31,7 @@ def test_the_name_restores_the_data_of_a_deleted_successor_though_the_stopped_ap
 
 def test_the_old_reservation_has_the_newest_data_though_it_took_no_snapshot_while_it_ran_again(moved):
     stop_with_snapshot(moved, 3)
-    for line in ("down", "up --backup none", "start 2", "stop 2", "up --backup vault"):
+    for line in ("down -v", "up --backup none", "start 2", "stop 2", "up --backup vault"):
         moved.sign(line)
         moved.clock.now += 60
     latest = moved.await_snapshot(2)
@@ -69,7 +69,7 @@ def test_neither_copy_starts_while_the_other_runs(moved):
 @pytest.mark.long
 def test_the_first_reservation_does_not_start_beside_the_third_when_the_second_is_gone(moved):
     moved.sign("move --node north")
-    moved.sign("down 3")
+    moved.sign("down -v 3")
     assert "reservation 4 replaces 2" in moved.sign("start 2", status=1)
 
 
@@ -91,7 +91,7 @@ def test_the_snapshots_of_an_earlier_repository_are_listed_and_restored_with_the
     choir.sign(f"restore --at {first}")
     assert choir.north.options(2, "backup").restore.source == url
     assert choir.north.variables(2, "db") == {"PASSWORD": "open sesame"}
-    choir.sign("down")
+    choir.sign("down -v")
     assert f"backup delete {url}" in choir.ask("backup delete choir --dry-run")
     choir.sign(f"backup delete {url}")
     assert first not in choir.ask("backup list")

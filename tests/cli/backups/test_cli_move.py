@@ -16,7 +16,7 @@ pytestmark = pytest.mark.sweep
 def test_an_app_moves_with_its_name_its_public_name_and_all_rows(choir):
     printed = choir.sign(MOVE)
     assert "https://choir.gw.example" in printed
-    assert "down 2" in printed
+    assert "down -v 2" in printed
     assert (choir.north.list_running(2), choir.south.list_running(3)) == ([], ["db", "web"])
     assert choir.find("choir") == 3
     revision = choir.status(3).revision

@@ -60,7 +60,7 @@ def test_nothing_reaches_out_until_the_flags_say_so_and_then_it_stays_until_none
         "db leaves the shared network backend.",
         "The server keeps /srv/media, which db mounts.",
     }
-    assert ends <= set(home.ask("down --dry-run").splitlines())
+    assert ends <= set(home.ask("down -v --dry-run").splitlines())
     reached = "Everybody reaches port 22 of web at 185.69.166.2:222, over IPv4 only."
     assert {reached, *shared} <= set(home.ask("ps").splitlines())
     assert home.cli("port", "web", "22", "--key", "alice").out == "0.0.0.0:222\n"
@@ -165,7 +165,7 @@ def test_a_new_member_goes_to_its_neighbours_and_plans_name_clashes_and_heirs(ch
     plan = choir.sign("up --name wiki --join backend")
     assert "on node north" in plan
     assert "db is also a name in reservation 2 (choir)" in plan
-    for command in ("down", "up --join none"):
+    for command in ("down -v", "up --join none"):
         assert "the name db then leads to reservation 3 (wiki)" in choir.ask(f"{command} --dry-run")
 
 

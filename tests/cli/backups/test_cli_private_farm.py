@@ -38,7 +38,7 @@ def test_apps_stores_and_copies_run_for_years_and_no_command_speaks_of_money(hom
     said += home.sign("restore choir --name copy --node north")
     assert [days_left(home, name) for name in ("safe", "choir", "copy")] == [LONGEST] * 3
     said += home.ask("ps") + home.run("reservation get 4") + home.run("reservation list --cursor 2")
-    said += home.sign("down 5")
+    said += home.sign("down -v 5")
     assert [line for line in said.splitlines() if MONEY_WORDS.search(line)] == []
     assert not re.search("its farmer, and sign|further signatures", said)
 
@@ -85,7 +85,7 @@ def test_a_new_order_file_gets_the_long_duration(home):
 
 
 def test_from_a_deploy_to_a_rollback_its_owner_reads_nothing_of_farmers_payments_or_an_end(home):
-    home.sign("down vault")
+    home.sign("down -v vault")
     said = home.sign("up --node north --publish web=choir")
     assert "New app choir, on node north:" in said
     assert "Sealed to the node: the variable PASSWORD" in said

@@ -67,7 +67,7 @@ def test_a_restore_of_only_the_data_does_not_try_a_failed_update_again(choir):
 
 def test_an_app_that_is_deleted_comes_back_on_its_own_node_if_no_other_can_take_it(choir):
     choir.south.offer([])
-    choir.sign("down")
+    choir.sign("down -v")
     choir.run("reservation watch 2 --until deleted --timeout 20")
     choir.sign("restore choir")
     assert choir.north.list_running(3) == ["db", "web"]
@@ -137,7 +137,7 @@ def test_a_new_gateway_with_the_domain_of_a_lost_one_takes_its_names_without_a_w
 def test_an_app_that_was_stopped_and_deleted_comes_back_with_all_rows(choir):
     choir.sign("stop")
     until(lambda: choir.status(2).backup.snapshots[-1].stopped, "the last snapshot")
-    choir.sign("down")
+    choir.sign("down -v")
     choir.sign("restore choir")
     assert choir.south.list_running(3) == ["db", "web"]
     assert choir.has_all_rows(3)
@@ -209,7 +209,7 @@ def test_an_app_runs_although_its_backup_container_has_failed(grid):
 
 
 def test_a_new_app_gets_the_data_of_an_earlier_one(choir):
-    choir.sign("down")
+    choir.sign("down -v")
     choir.sign("up --node south --backup vault")
     choir.sign("restore --from 2")
     assert choir.south.options(3, "backup").restore.source == choir.status(2).backup.repository

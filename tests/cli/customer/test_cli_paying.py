@@ -67,9 +67,9 @@ def test_a_refund_is_confirmed_only_with_its_whole_amount(paid, monkeypatch):
 
 
 def test_down_says_that_a_dead_node_can_still_bring_a_refund(paid, clock):
-    assert "marked as lost" not in paid.run("down --dry-run --key alice").out
+    assert "marked as lost" not in paid.run("down -v --dry-run --key alice").out
     paid.switch_off()
     clock.now += DAY
-    assert "marked as lost later" in paid.run("down --yes --key alice").out
+    assert "marked as lost later" in paid.run("down -v --yes --key alice").out
     paid.run("node remove north --lost")
     assert [refund.reason for refund in paid.status().refunds] == ["a node was given up"]

@@ -187,7 +187,7 @@ def test_a_watch_ends_with_the_state_or_with_the_time(cli):
     assert cli("reservation", "watch", "1", "--until", "deploy", "--json").document["next_action"] == 3
     finished = cli("reservation", "watch", "1", "--timeout", "0.1", "--every", "0.05", "--json")
     assert (finished.error["kind"], "is in deploy after 0.1 s" in finished.error["message"]) == ("unavailable", True)
-    cli("down", "1", "--yes", "--key", "alice")
+    cli("down", "-v", "1", "--yes", "--key", "alice")
     cli("workload", "deleted", "1-1")
     assert "ended as deleted and cannot reach pay" in cli("reservation", "watch", "1", "--until", "pay").err
 
@@ -222,7 +222,7 @@ def test_who_deletes_a_reservation_reads_first_what_uses_it(cli, reservation):
     assert "Container 2-1 uses volume 1-1, which ends before it" in registered.out
     assert "Container 2-1 uses its volume 1-1." in cli("reservation", "get", "1").out
     assert "container 2-1 uses its volume 1-1): confirm with --yes" in cli("reservation", "delete", "1").err
-    assert "Container 2-1 uses its volume 1-1." in cli("down", "1", "--yes", "--key", "alice").out
+    assert "Container 2-1 uses its volume 1-1." in cli("down", "-v", "1", "--yes", "--key", "alice").out
     assert "Container 2-1 uses volume 1-1, which is deleted." in cli("reservation", "get", "2").out
 
 

@@ -48,7 +48,7 @@ def test_a_result_that_its_node_did_not_sign_is_refused(cli):
 
 def test_a_workload_is_reported_deleted(cli):
     assert cli("workload", "deleted", "1-1").status == 1
-    cli("down", "1", "--yes", "--key", "alice")
+    cli("down", "-v", "1", "--yes", "--key", "alice")
     assert cli("workload", "list").out.splitlines()[1].split()[2] == "delete"
     assert cli("workload", "deleted", "1-1").out == "1-1 is deleted; the reservation is deleted.\n"
     assert cli("workload", "list").out.splitlines()[0] == "There is nothing to run and nothing to delete."

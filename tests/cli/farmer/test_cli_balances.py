@@ -43,7 +43,7 @@ def test_a_transfer_with_her_reference_starts_what_waits_and_counts_once(type_):
     assert "was counted before" in type_(line)
     assert "draw -10.00 EUR order 1" in " ".join(type_("balance green").split())
     assert "Customers' balances hold 40.00 EUR" in type_("farm earnings green")
-    assert "10.00 EUR go back to the balance." in type_("down 1 --key alice --yes")
+    assert "10.00 EUR go back to the balance." in type_("down -v 1 --key alice --yes")
     assert amounts(type_) == ["50.00"]
 
 

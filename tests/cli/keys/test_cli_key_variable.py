@@ -32,7 +32,7 @@ def test_an_exported_key_logs_in_as_its_owner_and_signs(cli, job):
     key = export(cli, "alice", ALICE, "--no-passphrase")
     for pasted in (key, key.replace("\n", "\r\n"), key.replace("\n", " "), f"\ufeff{key}"):
         assert "your role is user:1" in job(pasted, "whoami")
-    job(key, "down 1 --yes")
+    job(key, "down -v 1 --yes")
     assert "delete" in job(key, "reservation get 1")
 
 
@@ -51,8 +51,8 @@ def test_a_seed_and_a_key_with_another_name_need_the_role(cli, job, monkeypatch)
 
 
 def test_a_secret_that_is_missing_or_cut_off_is_named_but_not_shown(job):
-    assert "WORKLOADMANAGER_KEY is empty" in job("", "down --name shop --yes", 1)
-    refusal = job(ALICE.seed_hex()[:-1], "down 1 --yes", 1)
+    assert "WORKLOADMANAGER_KEY is empty" in job("", "down -v --name shop --yes", 1)
+    refusal = job(ALICE.seed_hex()[:-1], "down -v 1 --yes", 1)
     assert "WORKLOADMANAGER_KEY is neither a key file nor a seed" in refusal
     assert ALICE.seed_hex()[:16] not in refusal
 

@@ -231,7 +231,7 @@ class Situation:
         self.grid.run("node remove north --lost")
 
     def delete(self):
-        self.grid.sign(f"down {self.id}")
+        self.grid.sign(f"down -v {self.id}")
 
 
 STATES_OF_ALL = {

@@ -33,7 +33,7 @@ ARGUMENTS = {
         "--backup none --dry-run --json",
         "built.yaml --name choir --registry registry.example --dry-run",
     ],
-    "down": ["--dry-run", "{id} --yes"],
+    "down": ["--dry-run", "-v --dry-run", "{id} -v --yes"],
     "backup list": ["", "{id} --json", "vault"],
     "backup now": ["{id}"],
     "backup password": ["{id}"],

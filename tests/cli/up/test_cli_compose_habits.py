@@ -90,7 +90,7 @@ def test_p_names_the_app_and_ls_lists_those_that_are_not_over(shop):
     assert shop.run("--project-name other ps --json").document["reservation_id"] == 2
     for line in ("-p '' down --yes", "-p other down --name shop --yes", "-p other restore --yes"):
         shop.run(line, 2)
-    shop.run("-p other down --yes")
+    shop.run("-p other down -v --yes")
     shop.run("reservation watch 2 --interval 0.05")
     assert [app["id"] for app in shop.run("ls --json").document["reservations"]] == [1]
     assert "other" in shop.run("ls -a").out
@@ -117,7 +117,8 @@ def test_down_only_stops_a_service_even_if_an_app_has_its_name(shop):
     assert "--delete-data" in shop.run("down -v web --yes", 1).err
     shop.run("down web --yes")
     assert list_states(shop) == {"web": "stopped", "db": "running"}
-    assert "workloadmanager start" in shop.up().out
+    shop.up()
+    assert list_states(shop) == {"web": "running", "db": "running"}
     shop.edit("nginx:1.27", "nginx:1.27\n    profiles: [rare]")
     shop.run("down web --yes")
     shop.run("down wbe --yes", 1)
@@ -127,14 +128,13 @@ def test_down_only_stops_a_service_even_if_an_app_has_its_name(shop):
     assert (is_live(shop), is_live(shop, 2)) == (False, True)
 
 
-def test_down_at_a_terminal_points_to_stop_and_needs_the_name_unless_it_has_v(shop, monkeypatch):
+def test_down_at_a_terminal_asks_whether_to_stop_or_to_delete(shop, monkeypatch):
     monkeypatch.setattr("workloadmanager.cli._session.Session.can_ask", True)
-    refused = shop.cli("down", stdin="y\n")
-    assert "deletes the volumes, too. To keep your data: workloadmanager stop 1" in refused.err
-    assert (refused.status, is_live(shop)) == (1, True)
-    assert (shop.cli("down", stdin=" Shop\n").status, is_live(shop)) == (0, False)
-    shop.up()
-    assert (shop.cli("down", "-v", stdin="y\n").status, is_live(shop, 2)) == (0, False)
+    assert "Stop it?" in shop.cli("down", stdin="y\n").err
+    assert list_states(shop) == {"web": "stopped", "db": "stopped"}
+    assert (shop.cli("down", "-v", stdin="\n").status, is_live(shop)) == (1, True)
+    assert "Delete it?" in shop.cli("down", "-v", stdin="y\n").err
+    assert not is_live(shop)
 
 
 def test_the_commands_for_a_reservation_take_the_name_of_the_app(shop):
@@ -203,8 +203,8 @@ WAYS = {
     "status": "use ps",
     "deploy": "No such command 'deploy'; use up\n",
     "launch": "use up",
-    "destroy shop": "down deletes",
-    "remove": "down deletes",
+    "destroy shop": "down -v deletes",
+    "remove": "down -v deletes",
     "remove node north": "type: workloadmanager node remove north",
     "prune": "the node manages",
     "sftp": "use cp",

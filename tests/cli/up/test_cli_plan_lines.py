@@ -72,14 +72,16 @@ def test_a_folder_that_is_a_volume_gets_a_note_again_only_if_it_has_files_that_a
 def test_down_says_first_that_the_data_has_no_other_copy(shop):
     shop.up()
     loss = "The data of 1 volume is deleted for good. It has no backups."
-    assert list_remarks(shop.run("down --dry-run --key alice"))[0] == loss
+    assert list_remarks(shop.run("down -v --dry-run --key alice"))[0] == loss
     shop.write("name: notes\nservices: {app: {image: notes, volumes: ['./data:/data']}}")
     shop.up()
     folders = "Your own folders lack what the app has written to data.folder."
-    assert list_remarks(shop.run("down --dry-run --key alice"))[0] == f"{loss} {folders}"
+    assert list_remarks(shop.run("down -v --dry-run --key alice"))[0] == f"{loss} {folders}"
     shop.write("name: notes\nservices: {app: {image: notes, volumes: ['./data:/data', './a:/a', './b:/b']}}")
     shop.up()
-    assert "has written to a.folder, b.folder, data.folder." in list_remarks(shop.run("down --dry-run --key alice"))[0]
+    assert (
+        "has written to a.folder, b.folder, data.folder." in list_remarks(shop.run("down -v --dry-run --key alice"))[0]
+    )
 
 
 def test_ls_without_apps_leads_to_up(shop):

@@ -61,12 +61,12 @@ def test_the_project_name_of_the_shell_means_another_app_and_the_flag_wins_over_
     shop.write("name: production\n" + compose(APP, DB))
     shop.up()
     monkeypatch.setenv("COMPOSE_PROJECT_NAME", "staging")
-    assert "no reservation staging" in shop.run("down --yes --key alice", 1).err
+    assert "no reservation staging" in shop.run("down -v --yes --key alice", 1).err
     out = shop.up().out
     assert "COMPOSE_PROJECT_NAME: names this project staging" in out
     assert "New reservation staging" in out
     assert "Nothing differs from reservation 1" in shop.up("--name production").out
-    assert shop.run("down --yes --key alice --json").document["reservation_id"] == 2
+    assert shop.run("down -v --yes --key alice --json").document["reservation_id"] == 2
 
 
 def test_a_folder_that_became_a_volume_stays_one_whatever_appears_in_it(shop):
@@ -78,7 +78,7 @@ def test_a_folder_that_became_a_volume_stays_one_whatever_appears_in_it(shop):
         out = shop.up().out
         assert "./data stays the volume data.folder" in out
         assert "Nothing differs" in out
-    shop.run("down --yes --key alice")
+    shop.run("down -v --yes --key alice")
 
 
 def test_a_copied_folder_that_a_computer_lacks_does_not_become_a_volume(shop):
@@ -162,10 +162,10 @@ def test_an_app_stays_itself_when_its_only_mount_changes_from_or_to_a_path_in_it
     shop.write(compose(f"app: {{image: 'isso:1', volumes: ['{before}']}}"))
     shop.up()
     shop.edit(before, after)
-    assert shop.run("down --dry-run --json --key alice").document["reservation_id"] == 1
+    assert shop.run("down -v --dry-run --json --key alice").document["reservation_id"] == 1
     for other in ("image: ghost", "image: 'isso:1', environment: {SITE: bakery}"):
         shop.write(compose(f"app: {{{other}, volumes: ['{after}']}}"))
-        assert "seems to be another project" in shop.run("down --dry-run --key alice", 1).err
+        assert "seems to be another project" in shop.run("down -v --dry-run --key alice", 1).err
 
 
 def test_a_common_program_with_another_folder_is_another_project(shop):

@@ -57,7 +57,7 @@ def test_the_other_commands_find_the_app_of_the_merged_files(shop, monkeypatch):
     assert shop.run(f"ps web {BOTH} --key alice --json").document["reservation_id"] == 2
     assert "2-1" in shop.run(f"{BOTH} logs -f web --key alice", 1).err
     monkeypatch.setenv("COMPOSE_FILE", "compose.yaml:prod.yaml")
-    assert shop.run("down --yes --key alice --json").document["reservation_id"] == 2
+    assert shop.run("down -v --yes --key alice --json").document["reservation_id"] == 2
 
 
 @pytest.mark.parametrize(

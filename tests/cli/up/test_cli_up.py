@@ -328,7 +328,7 @@ def test_a_reservation_that_waits_for_payment_ends_with_3_and_is_not_ordered_twi
     assert "reservation sign farmer 1 --key farmer" in out
     assert shop.up("--json", 3).document["reservation_id"] == 1
     assert shop.up("--image web=other --json", 1).error["kind"] == "conflict"
-    shop.run("down --yes --key alice")
+    shop.run("down -v --yes --key alice")
     assert shop.up("--image web=other --json", 3).document["reservation_id"] == 2
 
 
@@ -341,19 +341,19 @@ def test_a_node_that_cannot_change_is_said_on_both_days(shop):
 
 def test_down_shows_the_data_and_asks_and_up_can_follow_at_once(shop):
     shop.up("--volume-size data=90GiB")
-    refused = shop.run("down --key alice", 1)
+    refused = shop.run("down -v --key alice", 1)
     assert ("90 GiB SSD" in refused.out, "1 volume is deleted for good" in refused.out) == (True, True)
-    shop.run("down --key alice --dry-run")
+    shop.run("down -v --key alice --dry-run")
     assert shop.status().summary == "4 of 4 ok"
-    shop.run("down --key alice --yes")
+    shop.run("down -v --key alice --yes")
     assert shop.up("--volume-size data=90GiB --json").document["reservation_id"] == 2
     shutil.rmtree(shop.folder)
     shop.folder.mkdir()
-    shop.run("down --key alice --yes --name shop")
-    assert shop.run("down --key alice --yes --name other --json", 1).error["kind"] == "not_found"
+    shop.run("down -v --key alice --yes --name shop")
+    assert shop.run("down -v --key alice --yes --name other --json", 1).error["kind"] == "not_found"
 
 
 def test_down_ends_with_3_if_others_have_to_sign(shop):
     shop.write(f"signing_request_delete: {{signers: [alice, bob]}}\n{ORDER}", "order.yaml")
     shop.up("order.yaml")
-    assert "missing bob" in shop.run("down order.yaml --yes --key alice", 3).out
+    assert "missing bob" in shop.run("down -v order.yaml --yes --key alice", 3).out

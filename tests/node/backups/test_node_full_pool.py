@@ -143,7 +143,7 @@ def test_an_update_in_a_full_pool_leaves_the_app_running_and_works_once_there_is
     printed = apps.type(update, 1)
     assert ("delete something in the pool" in printed, "restore" in printed) == (True, False)
     assert "new" not in apps.inside("ls /")
-    apps.type("down films --yes")
+    apps.type("down -v --delete-data all films --yes")
     until(lambda: apps.grid.try_as_alice(update)[0] == 0, "the update")
     assert "new" in apps.inside("ls /")
 

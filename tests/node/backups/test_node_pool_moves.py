@@ -46,9 +46,9 @@ def test_a_volume_gets_the_size_of_its_snapshot_in_each_move_and_restore(grid):
     assert "1 GiB → 2 GiB" in alice(f"restore choir --yes --at {large}")
     assert inside("stat -c %s /data/*") == "1100000000"
 
-    alice("down 1 --yes")
+    alice("down -v 1 --yes")
     alice(f"move choir --yes --node {pool}")
-    alice("down 2 --yes")
+    alice("down -v 2 --yes")
     alice("backup now choir")
     inside("cp /data/large /data/second")
     assert "2 GiB → 3 GiB" in alice(f"move choir --yes --node {rented}")

@@ -69,7 +69,7 @@ def test_plain_restic_opens_a_store_which_keeps_what_is_pruned_until_she_deletes
     alice.sign("up --node north --backup vault")
     exports = save_note(alice)
     name = json.loads(alice.type("backup password --json"))["RESTIC_REST_USERNAME"]
-    alice.type("down --yes")
+    alice.type("down -v --yes")
     run_restic(alice, exports, "restore latest --tag good --target copy")
     assert (alice.grid.laptop.home / "copy/volumes/files/note").read_text() == "kept\n"
 
@@ -92,7 +92,7 @@ def test_up_finds_a_wrong_login_and_the_key_restores_from_the_url_alone(alice, u
     alice.sign(f"up --backup {url}")
     exports = save_note(alice)
     repository = json.loads(alice.type("backup password --json"))["RESTIC_REPOSITORY"]
-    alice.type("down --yes")
+    alice.type("down -v --yes")
     alice.sign(f"restore other --from {repository} --node south")
     assert read_note(alice, "other") == "kept secret"
     alice.type("backup now other")
@@ -191,9 +191,9 @@ def test_a_copy_of_a_store_is_restored_by_its_url_once_she_has_restic_and_a_plac
     alice.sign("up --node north --backup vault")
     save_note(alice)
     name = json.loads(alice.type("backup password --json"))["RESTIC_REST_USERNAME"]
-    alice.type("down --yes")
+    alice.type("down -v --yes")
     alice.type("workload export vault/server /data/live backups.tar")
-    alice.type("down --name vault --yes")
+    alice.type("down -v --name vault --yes")
     copy = RestServer(alice.grid.add_host(10), "--no-auth")
     alice.grid.laptop.run("tar", "-xf", "backups.tar", "-C", copy.folder)
     alice.change_computer()

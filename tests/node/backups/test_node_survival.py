@@ -32,7 +32,7 @@ def test_an_app_moves_without_a_loss_and_comes_back_after_its_node_is_destroyed(
         choir.sign("move choir --farm hills")
         choir.await_writes()
         assert set(choir.acknowledged) <= set(choir.visit("/tokens"))
-        choir.type("down 2 --yes")
+        choir.type("down -v 2 --yes")
         saved = set(choir.acknowledged)
         choir.type("backup now")
         choir.await_writes()

@@ -200,7 +200,7 @@ def test_no_row_is_lost_by_moving_in_an_update_a_rollback_a_kill_a_move_or_any_k
     notes.type("start copy --yes")
     notes.name = "copy"
     notes.check_restored(before, after)
-    notes.type("down copy --yes")
+    notes.type("down -v --delete-data all copy --yes")
 
     other.destroy()
     notes.name = "choir"
@@ -352,7 +352,7 @@ def test_a_job_that_a_service_waits_for_sees_its_rows_and_a_full_pool_still_lets
     notes.type(f"restore choir --yes --at {snapshot} --name copy")
     notes.type("start copy --yes")
     assert before["web"] <= set(notes.type("logs copy/migrate --tail 9999").split())
-    notes.type("down copy --yes")
+    notes.type("down -v --delete-data all copy --yes")
 
     notes.check()
     fill = "for size in 128M 4M 128K 4K; do while fallocate -l $size /tmp/$((count += 1)); do :; done; done"
@@ -479,7 +479,7 @@ def test_the_log_of_a_shared_file_of_0_21_survives_updates_that_succeed_or_fail_
     notes.type("start --yes")
     notes.check_printed()
 
-    assert f"{file} lacks its latest rows" in notes.type("down --yes")
+    assert f"{file} lacks its latest rows" in notes.type("down -v --delete-data all --yes")
     notes.acknowledged["renamed"] = notes.remove("web")
     notes.describe("renamed", path="/tmp/other.db", file=file)  # noqa: S108 - in a container
     notes.type(f"up --yes --share {share}")

@@ -146,7 +146,7 @@ def test_services_have_the_same_locks_and_events_also_across_agents_and_see_what
     server.type("cp --live compose.yaml tv:/data/tv")
     assert read_owners(branch / "tv/compose.yaml")[0] in (0, 1000)
     before = server.list_tree()
-    server.type("down --yes")
+    server.type("down -v --delete-data all --yes")
     await_no_mirror(server)
     assert server.list_tree() == before
 

@@ -157,7 +157,7 @@ def test_after_the_loss_of_the_pool_its_advice_gives_her_an_empty_one(alice):
     assert f"rmdir {node.folder}/pool" in alice.read_refusal()
     node.run("rmdir", "node/pool")
     node.start_agent()
-    alice.type("down --yes")
+    alice.type("down -v --delete-data all --yes")
     alice.type("up --yes")
     assert alice.inside("ls /files") == ""
 

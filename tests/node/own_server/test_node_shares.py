@@ -42,7 +42,7 @@ def test_services_share_folders_and_a_file_with_the_machine_and_no_link_leads_ou
     server.write(1000, **mounts | {"web": ["@/tv/out:/data:ro"]})
     assert f"leads out of {media}" in server.up(status=1)
     assert server.inside("web", "cat /data/films/a") == "film"
-    server.type("down --yes")
+    server.type("down -v --delete-data all --yes")
     until(lambda: server.grid.world.manager.reservation_get(reservation_id=1).next_action == "deleted", "the deletion")
     assert server.list_tree() == before
 
@@ -188,7 +188,7 @@ def test_restores_rollbacks_suspensions_and_a_move_leave_the_shared_tree_unchang
     assert "stays stopped" in server.type(f"move choir --yes --node {other.node_id}")
     assert server.inside("web", "cat /files/letter", 1)
     assert "lacks" in server.type("start choir --yes", 1)
-    server.type("down 1 --yes")
+    server.type("down -v --delete-data all 1 --yes")
     until(lambda: not list(server.node.folder.glob("workloads/*")), "the deletion")
     assert server.list_tree() == before
 

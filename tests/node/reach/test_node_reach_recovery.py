@@ -73,7 +73,7 @@ def test_a_restore_keeps_both_a_copy_gets_neither_and_a_move_keeps_its_networks(
     address = inside(here, "db/db", "hostname -i")
     assert (ask(here, "wiki/wiki", address), ask(here, "copy/wiki", address)) == ("db", "")
     assert (visit(here, old), ask(here, "db/db", "wiki")) == ("wiki", "wiki")
-    here.type_as_alice("down copy --yes")
+    here.type_as_alice("down -v copy --yes")
 
     assert "(db) behind" in here.type_as_alice(f"move wiki --node {new.node_id} --yes")
     assert (visit(here, old), visit(here, new), ask(here, "db/db", "wiki")) == ("", "", "")

@@ -65,7 +65,7 @@ def test_an_ordinary_user_exports_a_database_orders_again_and_imports_every_row(
     rows = typed(f'{SQL} "{DIGEST}"')
     assert rows.startswith("100000|")
     typed(f"{EXEC} pg_dump --format custom choir > choir.dump")
-    typed("down --key ./alice.seed --yes")
+    typed("down -v --key ./alice.seed --yes")
     typed("reservation watch 1 --until deleted --timeout 80")
 
     typed(up)

@@ -166,7 +166,7 @@ class Market:
         if app is None:
             return None
         if self.read_status(app).ends:
-            self.client.plan_down(app.id).apply()
+            self.client.plan_down(app.id, volumes=True).apply()
         app.is_deleted = True
         app.ended = app.ended or self.grid.now
         return app.id
