@@ -130,15 +130,17 @@ def _replies(server, wanted):
 
 
 def _whole_replies(data):
-    """Return how many whole replies there are: lines, each with the bytes that it announces."""
+    """Return how many whole replies there are: lines, each with the bytes or the items that it announces."""
     whole = 0
+    lacking = 0  # the items of the reply that has begun
     while b"\r\n" in data:
         head, _, data = data.partition(b"\r\n")
         if head.startswith(b"$") and head != b"$-1":
             if len(data) < int(head[1:]) + 2:
                 break
             data = data[int(head[1:]) + 2 :]
-        whole += 1
+        lacking = max(lacking - 1, 0) + (int(head[1:]) if head.startswith(b"*") else 0)
+        whole += not lacking
     return whole
 
 

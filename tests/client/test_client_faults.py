@@ -174,8 +174,8 @@ def pretender(answer):
 
     def serve(client):
         with contextlib.suppress(OSError):
-            while (command := client.recv(65536)) and b"CLIENT" in command:
-                client.sendall(b"+OK\r\n" * command.count(b"CLIENT"))
+            while (command := client.recv(65536)) and b"HELLO" in command:
+                client.sendall(b"+OK\r\n")
             answer(client, ended)
 
     with listening(serve) as address:
