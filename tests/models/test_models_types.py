@@ -25,7 +25,7 @@ from workloadmanager.threebot import Event, j
 def read_status(manager: Manager) -> Status:
     return manager.reservation_get(reservation_id=1, status=True).status
 
-def pass_plain_data(manager: Manager, present: drafts.Present, fields: dict[str, Any]) -> dict[str, Any]:
+def pass_plain_data(manager: Manager, present: drafts.RevisionBase, fields: dict[str, Any]) -> dict[str, Any]:
     drafts.seal_for(manager, drafts.Entry(fields, {}), "secret")
     drafts.may_be_sealed(present.current.services[1], "command")
     drafts.complete(manager.registry, {"data_reservation": present.current.data}, 0)

@@ -155,6 +155,22 @@ def test_a_volume_inside_another_one_gets_its_data_and_gives_it_back(shop):
     assert "/data/uploads is copied from the volume other to the volume rows" in shop.up().out
 
 
+def test_a_service_that_was_ordered_without_its_hostname_keeps_the_host_name_that_it_has(shop):
+    """For a node without that feature, releases up to 0.22 made it only a name in the network."""
+    write_db(shop, "volumes: ['rows:/data'], networks: {default: {aliases: [rabbit]}}")
+    shop.up()
+
+    write_db(shop, "volumes: ['rows:/data'], hostname: rabbit")
+    assert "Nothing differs" in shop.up().out
+    write_db(shop, "volumes: ['rows:/data:ro'], hostname: rabbit")
+    shop.up()
+    assert (shop.options("db").read_only, shop.options("db").hostname) == (("/data",), "")
+
+    write_db(shop, "volumes: ['rows:/data:ro'], hostname: hare")
+    shop.up()
+    assert shop.options("db").hostname == "hare"
+
+
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("mounts", "path", "reason"),
