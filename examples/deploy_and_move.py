@@ -24,4 +24,4 @@ with connect(server, role=f"user:{user}", key=key) as wm:
     print(f"It has moved from reservation {app.id} to {moved.id}.")
 
     client.plan_down(app, volumes=True).apply()  # the move has left it stopped, with its old data
-    client.plan_down(moved, volumes=True).apply()
+    client.plan_down(moved, volumes=True, delete_data="all").apply()

@@ -75,7 +75,7 @@ def expire_for_a_day(here, reservation):
 
 
 @pytest.mark.long
-def test_five_services_keep_their_data_through_changes_a_stop_and_their_expiry(here):
+def test_five_services_keep_their_data_through_changes_a_stop_their_expiry_and_down(here):
     connect, places = up(here, "--volume-size files=1GiB").splitlines()[-2:]
     here.laptop.run("wg-quick", "up", connect.rpartition(" ")[2])
     address = places.partition(" (web)")[0].rpartition(" ")[2]
@@ -116,6 +116,13 @@ def test_five_services_keep_their_data_through_changes_a_stop_and_their_expiry(h
     up(here, "--image app=example/guestbook:3", status=1)  # so an earlier version than the signed one expires
     expire_for_a_day(here, reservation)
     assert visit(1) == "migrations=1 postgres=7 redis=7 file=7"
+
+    up(here, "--image app=example/guestbook:1")
+    typed(here, "down --key ./alice.seed --yes")
+    assert here.nodes[0].podman("ps", "--quiet") == ""
+    here.nodes[0].reboot().start_agent()
+    up(here)
+    assert visit(1) == "migrations=1 postgres=8 redis=8 file=8"
 
     typed(here, "down -v --key ./alice.seed --yes")
     typed(here, "reservation watch 1 --until deleted --timeout 80")

@@ -127,6 +127,9 @@ class ComposeCustomer(Customer):
         assert self.up(replace(self.project, mode=mode))
         assert mode in self.read_version()
 
+    def bring_up(self):
+        assert self.up(self.project)
+
     def fail_to_deploy(self, mode, *options):
         return self.fail(*self.prepare_up(replace(self.project, mode=mode)), *options)
 
@@ -137,6 +140,18 @@ class ComposeCustomer(Customer):
 
     def step_new_image(self):
         self.change(image="2" if self.project.image == "1" else "1")
+
+    def step_down_edit_and_up(self):
+        """As users of Compose deploy. The change can move the data."""
+        self.take_down()
+        image = "2" if self.project.image == "1" else "1"
+        self.change(image=image, mountpoint=self.project.mountpoint or self.random.choice(("", *MOUNTPOINTS)))
+
+    def step_down_and_up_with_a_broken_image(self):
+        self.take_down()
+        assert not self.up(replace(self.project, image="broken"))
+        self.has_failed_update = True
+        assert self.up(self.project)
 
     def step_broken_image(self):
         mountpoint = self.project.mountpoint or self.random.choice(("", *MOUNTPOINTS))

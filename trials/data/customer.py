@@ -171,6 +171,31 @@ class Customer:
         self._check_lives(running=0)
         self.sign("start", self.app)
 
+    def step_down_and_up(self):
+        self.take_down()
+        self.bring_up()
+
+    def step_down_reboot_and_up(self):
+        self.take_down()
+        self.step_reboot()
+        self.bring_up()
+
+    def step_down_restore_and_up(self):
+        if self.back_up_all():
+            with self._going_back() as snapshot:
+                self.take_down()
+                self.sign("restore", self.app, "--at", snapshot)
+                self._check_lives(running=0)
+                self.bring_up()
+
+    def take_down(self):
+        self.type("down", self.app, *SIGNED)
+        self._check_lives(running=0)
+
+    def bring_up(self):
+        """Start an app that is down. Without a file, there is no `up`."""
+        self.sign("start", self.app)
+
     def step_expire_and_extend(self):
         """Be a day late with the extension. The agent may be killed as soon as it has heard of the expiry."""
         status = self.get_status()

@@ -20,6 +20,9 @@ class OrderFileCustomer(Customer):
         self.type(*self._prepare_up(mode=mode))
         assert mode in self.read_version()
 
+    def bring_up(self):
+        self.deploy_again()
+
     def fail_to_deploy(self, mode, *options):
         return self.fail(*self._prepare_up(mode=mode), *options)
 
