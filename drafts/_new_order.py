@@ -4,6 +4,8 @@ from dataclasses import dataclass
 
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus
+from ..rules.hosting._signed_text import RENEWS_FROM_BALANCE, append_field
+from ..rules.status._renewals import DEFAULT_RENEWAL
 from ..signing import sign
 from .revisions._base import Customer
 
@@ -24,3 +26,11 @@ class NewOrder:
         signature = sign(customer.key, "customer", json=text, reservation_id=number, tid=customer.tid)
         manager.sign_customer(reservation_id=number, signature=signature)
         return number
+
+
+def add_default_renewal(manager: Manager, dry_run: ReservationWithStatus) -> list[str]:
+    """Let the text of an order without an end ask for renewals, if a balance can pay for it. Return what to say."""
+    if not any(manager.farms_terms(farm_id=price.farm_id).prepaid for price in dry_run.status.prices):
+        return []
+    dry_run.reservation.json = append_field(dry_run.reservation.json, RENEWS_FROM_BALANCE, value=True)
+    return [DEFAULT_RENEWAL]

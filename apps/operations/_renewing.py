@@ -1,8 +1,11 @@
 """Turns the renewals of an app on and off, and passes them to its successor."""
 
-from ... import rules
+from dataclasses import replace
+
+from ... import drafts, rules
 from ...common.amounts import moment_in
 from ...common.words import date, is_in
+from ...drafts._new_order import add_default_renewal
 from ...errors import Conflict, InputError, PermissionDenied, printable
 from ...models.replies import ReservationWithStatus, Status
 from ...rules.lifecycle._renewing import FOREVER, PERIOD
@@ -59,10 +62,15 @@ def check_renewal(app: ReservationWithStatus, tid: int, until: int) -> None:
 
 
 def include_renewal(plan: Plan[App], status: Status) -> None:
-    """Let the plan of an order or a revision also turn renewals on, unless they are on."""
-    if not status.renewal.until:
+    """Let the plan of an order or a revision also turn renewals on, unless the customer has signed for them."""
+    if not status.renewal.until or any(consent.number == 0 for consent in status.renewal.consents):
         plan.renews_until = FOREVER
         plan.needs_confirmation = True
+
+
+def renew_by_default(context: Context, order: drafts.NewOrder) -> drafts.NewOrder:
+    """Return an order for which the customer has named no end, with default renewals if a balance can pay for it."""
+    return replace(order, remarks=[*order.remarks, *add_default_renewal(context.manager, order.dry_run)])
 
 
 def sign_included_renewal(context: Context, plan: Plan[App], app: App) -> App:
@@ -73,15 +81,19 @@ def sign_included_renewal(context: Context, plan: Plan[App], app: App) -> App:
 
 
 def get_agreed_end(context: Context, app: App) -> int:
-    """Return until when the customer has agreed to the renewals of an app, even if it is over; 0 if she has not."""
-    ends = [consent.until for consent in app.status.renewal.consents if consent.tid == context.customer.tid]
-    return max([end for end in ends if end > context.now], default=0)
+    """Return until when the customer has signed for the renewals of an app, even if it is over; else 0."""
+    return max([end for end in list_signed_ends(context, app) if end > context.now], default=0)
+
+
+def list_signed_ends(context: Context, app: App) -> list[int]:
+    """Return the end that the customer has signed for renewals, which is 0 for off. Default renewals have none."""
+    consents = app.status.renewal.consents
+    return [consent.until for consent in consents if consent.tid == context.customer.tid and consent.number]
 
 
 def inherit_renewal(context: Context, successor: App) -> None:
     """Sign the renewals of a replaced app for its successor, unless she has decided about those already."""
-    has_decided = any(consent.tid == context.customer.tid for consent in successor.status.renewal.consents)
-    if has_decided or not successor.status.replaces:
+    if list_signed_ends(context, successor) or not successor.status.replaces:
         return
     if until := get_agreed_end(context, read_app(context.manager, successor.status.replaces)):
         _sign(context, successor.id, until)
@@ -90,7 +102,7 @@ def inherit_renewal(context: Context, successor: App) -> None:
 def withdraw_renewal(context: Context, reservation_id: int) -> None:
     """Turn off the renewals of a replaced app. This also takes back one that a later deposit would pay."""
     app = read_app(context.manager, reservation_id)
-    if is_live(app) and get_agreed_end(context, app):
+    if is_live(app) and (app.status.renewal.until or get_agreed_end(context, app)):
         _sign(context, app.id, 0)
 
 

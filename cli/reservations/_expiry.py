@@ -73,7 +73,8 @@ def say_renewal(session: Session, reply: ReservationWithStatus) -> None:
         return
     from ...rules.status._renewals import describe_renewals  # slow to load
 
-    sentence = describe_renewals(renewal.until, renewal.needs)
+    is_default = any(consent.number == 0 for consent in renewal.consents)
+    sentence = describe_renewals(renewal.until, renewal.needs, is_default=is_default)
     if renewal.next and not renewal.waits:
         sentence += f"; {'it' if renewal.needs else 'the next renewal'} is at {date(renewal.next)}"
     session.note(f"{sentence}.")

@@ -6,8 +6,8 @@ The models keep their md5, so newer fields travel only in the JSON text that the
 - ``options``, whose entries `read_options` reads
 - ``publish``, whose entries `read_sites` reads
 - ``share`` and ``missing_folders``, which are a `Sharing`
-- ``prices``, ``grace``, ``kept``, ``replaces``, ``resume``, ``down``, ``awaits_data``, ``needs_snapshot`` and
-  ``delete_logs``
+- ``prices``, ``grace``, ``kept``, ``replaces``, ``resume``, ``down``, ``awaits_data``, ``needs_snapshot``,
+  ``delete_logs`` and ``renews_from_balance``
 
 ``docs/reference/registration.md`` describes them.
 """
@@ -34,6 +34,7 @@ MAX_DEVICE_NAME = 60
 AWAITS_DATA = "awaits_data"
 NEEDS_SNAPSHOT = "needs_snapshot"
 DELETE_LOGS = "delete_logs"
+RENEWS_FROM_BALANCE = "renews_from_balance"
 
 _LISTS: Mapping[str, Callable[[object], tuple[Any, list[Problem]]]] = {"options": read_options, "publish": read_sites}
 _IN_DATA = ("name", "grace", "replaces", *_LISTS)  # clients can send these in ``data_reservation``, too
@@ -180,6 +181,11 @@ def read_awaits_data(json: str) -> bool | None:
     """Return whether a text says that its app awaits its data, or has just got it; None if it says neither."""
     value = parse_json_object(json, "json").get(AWAITS_DATA) if AWAITS_DATA in json else None
     return value if isinstance(value, bool) else None
+
+
+def read_renews_from_balance(json: str) -> bool:
+    """Return whether an order asks to be renewed while a balance pays for it."""
+    return RENEWS_FROM_BALANCE in json and parse_json_object(json, "json").get(RENEWS_FROM_BALANCE) is True
 
 
 def read_needs_snapshot(json: str) -> int:

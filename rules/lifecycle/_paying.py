@@ -16,6 +16,7 @@ from ._accept_rules import add_acceptance
 from ._ending import drop_lost_nodes
 from ._extending import list_lapsed_rows
 from ._refusals import check_signer, make_conflict
+from ._renewing import add_default_renewal
 
 # Conditions
 
@@ -80,7 +81,10 @@ def add_waiting_time(case: Case, deployed: int) -> Case:
 
 def record_acceptance(case: Case, event: events.Accepted, _now: int) -> Step:
     """Record that the farmer need not sign; an extension applies to the farmer's nodes at once."""
-    return Step(add_acceptance(case, event.acceptance), enqueue=list_lapsed_rows(case, event.acceptance.tid))
+    accepted = add_acceptance(case, event.acceptance)
+    if not case.growth:
+        accepted = add_default_renewal(accepted, event.acceptance)
+    return Step(accepted, enqueue=list_lapsed_rows(case, event.acceptance.tid))
 
 
 def draw_credit(case: Case, event: events.CreditDrawn, _now: int) -> Step:
@@ -93,7 +97,7 @@ def draw_credit(case: Case, event: events.CreditDrawn, _now: int) -> Step:
     if growth := find_growth(case, event.revision):
         drawn = with_fields(growth, accepted=replace(growth.accepted))
         return Step(case.changed(growths=tuple([drawn if old is growth else old for old in case.growths])))
-    return Step(case.with_terms(accepted=replace(case.terms.accepted)))
+    return Step(add_default_renewal(case.with_terms(accepted=replace(case.terms.accepted)), new))
 
 
 def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:

@@ -6,13 +6,15 @@ The first lines of the docstrings of conditions and effects are printed on the p
 from collections.abc import Callable
 
 from ...common.words import DAY, HOUR
+from ..hosting._signed_text import read_renews_from_balance
+from ..money._bills import ACCEPTED_AS_PREPAID
 from ..money._shares import is_larger
 from ..reservation._case import Case, Proposal, Step, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._partial_ends import list_lapsed_gateways
 from ..reservation._quorum import can_extend, quorum
 from ..reservation._suspensions import explain_barred_extension, find_retirement, is_wholly_suspended, list_hosts
-from ..reservation._terms import Answer, Consent, Renewal
+from ..reservation._terms import Acceptance, Answer, Consent, Renewal
 from . import _events as events
 from ._extending import is_declined as is_extension_declined
 from ._extending import is_payment_awaited, record_request
@@ -50,6 +52,24 @@ def is_renewing(case: Case) -> bool:
     return get_agreed_end(case, case.reservation.customer_tid) > _compute_data_end(case)
 
 
+def is_default_renewal(case: Case) -> bool:
+    """Return whether only its order lets a reservation renew itself. Then nothing but a balance pays for that."""
+    consent = get_renewal(case).consents.get(case.reservation.customer_tid)
+    return consent is not None and consent.number == 0
+
+
+def add_default_renewal(case: Case, acceptance: Acceptance) -> Case:
+    """Turn the renewals on if a balance has just paid for an order that asks for them. A later signature wins."""
+    reservation = case.reservation
+    consents = get_renewal(case).consents
+    if acceptance.rule != ACCEPTED_AS_PREPAID or acceptance.number or reservation.customer_tid in consents:
+        return case
+    if acceptance.tid not in list_hosting_farmers(case) or not read_renews_from_balance(reservation.json):
+        return case
+    consent = Consent(0, FOREVER, reservation.customer_signature)
+    return _with_renewal(case, consents={**consents, reservation.customer_tid: consent})
+
+
 def compute_last_end(case: Case) -> int:
     """Return until when a reservation runs if all its renewals are paid."""
     if is_renewing(case) and not explain_obstacle(case, str):
@@ -65,7 +85,7 @@ def list_last_ends(case: Case) -> dict[int, int]:
         for farmer in _list_renewed_farmers(case)
         if can_extend(case, farmer, case.end_of(farmer) + 1) and not _is_withdrawn(case, farmer)
     }
-    data_end = max([ends.get(farmer, case.end_of(farmer)) for farmer in _list_hosting_farmers(case)], default=0)
+    data_end = max([ends.get(farmer, case.end_of(farmer)) for farmer in list_hosting_farmers(case)], default=0)
     return {farmer: min(end, data_end) for farmer, end in ends.items() if min(end, data_end) > case.end_of(farmer)}
 
 
@@ -113,10 +133,10 @@ def explain_obstacle(case: Case, name_of: Callable[[int], str]) -> str:
     end = _compute_data_end(case)
     if not end:
         return "it has only networks left, or its nodes are lost"
-    reasons = [explain_barred_extension(case, farmer, end + 1) for farmer in _list_hosting_farmers(case)]
+    reasons = [explain_barred_extension(case, farmer, end + 1) for farmer in list_hosting_farmers(case)]
     if all(reasons):
         return reasons[0]
-    if not is_payment_awaited(case) and _list_hosting_farmers(case).isdisjoint(_plan_renewals(case)):
+    if not is_payment_awaited(case) and list_hosting_farmers(case).isdisjoint(_plan_renewals(case)):
         return "its latest extension was withdrawn, or its farmer does not take it"
     return get_renewal(case).refusal
 
@@ -149,6 +169,11 @@ def note_refusal(case: Case, reason: str, now: int) -> Case:
     return _with_renewal(case, refusal=reason, not_before=now + _RETRY_INTERVAL)
 
 
+def retry_renewal(case: Case, now: int) -> Case:
+    """Return a case whose refused renewal is due again at once."""
+    return _with_renewal(case, not_before=now)
+
+
 def defer_renewal(case: Case, proposal: Proposal, now: int) -> Case:
     """Withdraw an unpaid renewal for a revision that grows, unless the last day has begun. It is requested again."""
     if not is_renewal_awaited(case) or not is_larger(case, proposal) or case.ends - DAY <= now:
@@ -161,10 +186,10 @@ def defer_renewal(case: Case, proposal: Proposal, now: int) -> Case:
 
 def _compute_data_end(case: Case) -> int:
     """Return the end of the containers and volumes that can run on; 0 if there are none."""
-    return max(map(case.end_of, _list_hosting_farmers(case)), default=0)
+    return max(map(case.end_of, list_hosting_farmers(case)), default=0)
 
 
-def _list_hosting_farmers(case: Case) -> set[int]:
+def list_hosting_farmers(case: Case) -> set[int]:
     """Return the farmers who have containers or volumes to renew. Those of gateways do not count."""
     farmers = {case.owner_of(node_id) for node_id in list_hosts(case) - case.lost_nodes()}
     return farmers - {*case.terms.stopped, *[answer.tid for answer in _list_declines(case)]}
@@ -200,7 +225,7 @@ def _needs_own_renewal(case: Case, farmer: int) -> bool:
     """Return whether a part has the data that runs longest, or ends before that and can catch up."""
     end = case.end_of(farmer)
     if end >= _compute_data_end(case):
-        return farmer in _list_hosting_farmers(case)
+        return farmer in list_hosting_farmers(case)
     has_expired = farmer in case.terms.suspended or farmer in case.terms.stopped
     if is_wholly_suspended(case) or (has_expired and find_retirement(case, farmer)):
         return False

@@ -156,7 +156,7 @@ class Changes(msgspec.Struct, frozen=True, array_like=True):
 class Consent(msgspec.Struct, frozen=True, array_like=True):
     """A standing signature for renewals."""
 
-    number: int  # it rises with each signature of its signer
+    number: int  # it rises with each signature of its signer; 0 for that of an order which renews from a balance
     until: int  # the latest end that the signer agrees to; 0 after a withdrawal
     signature: str
 

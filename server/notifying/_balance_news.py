@@ -56,6 +56,7 @@ def iter_balance_parts(context: Context, tid: int, prefs: Preferences) -> Iterat
                 f"It cannot pay for the time after {date(forecast.lasts_until)}.",
                 f"Your apps there cost {forecast.monthly:f} {balance.key.currency} for 30 days.",
             ]
+            facts += [f"Order {number} is stopped, and still renews itself." for number in forecast.stopped]
             part = Part("Your balance runs low: Pay into it", facts, "/balances", describe_top_up(context, balance))
             yield (0, f"balance {balance.key} low until {forecast.lasts_until}"), part
 

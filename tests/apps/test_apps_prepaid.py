@@ -5,7 +5,7 @@ from fractions import Fraction
 from math import ceil, floor
 
 import pytest
-from support.money import DAY
+from support.money import DAY, FOREVER
 
 from workloadmanager.signing import Key, sign_deposit
 
@@ -113,6 +113,30 @@ def test_an_app_runs_for_a_year_on_one_deposit_for_each_farmer(market, alice):
     assert {balance.farm_id: 10_000 - Fraction(balance.amount) * 100 for balance in balances} == costs
     states = {payment.state for app in ("safe", first, moved, restored) for payment in alice.get(app).status.payments}
     assert states == {"prepaid"}
+
+
+def test_a_new_app_without_an_end_renews_itself_if_a_balance_pays_for_it(market, alice):
+    deposit(market, NORTH, "100")
+    assert "If your balance pays for it, it renews itself by 30 days" in market.ask("up --node north --dry-run")
+    assert "renews itself" not in market.ask("up --node north --for 30d --dry-run")
+    assert "It renews itself while the balance lasts; the next renewal is at" in market.sign("up --node north")
+    assert "Its price stays the same, and it goes on renewing itself." in market.sign("down")
+    assert [consent.number for consent in alice.plan_up(renew=True).apply().status.renewal.consents] == [1]
+    market.manager.farms_accept(farm_id=SOUTH, prepaid=False)
+    assert "renews itself" not in market.ask("up --name other --node south --dry-run")
+
+
+@pytest.mark.sweep
+def test_a_store_and_a_moved_app_renew_themselves_too_unless_the_customer_has_turned_that_off(market, alice):
+    for farm in FARMS:
+        deposit(market, farm, "100")
+    store = alice.plan_backup_store("safe", node="gate").apply()
+    first = alice.plan_up(node="north", backup="safe").apply()
+    moved = alice.plan_move("choir", node="south").apply()
+    assert [alice.get(app).status.renewal.until for app in (store, first, moved)] == [FOREVER, 0, FOREVER]
+    alice.plan_down(first, volumes=True).apply()
+    alice.plan_renew(moved, off=True).apply()
+    assert alice.plan_move("choir", node="north").apply().status.renewal.until == 0
 
 
 @pytest.mark.sweep

@@ -7,6 +7,7 @@ from support.notifying import GRID, NotifiedWorld, check
 from support.relatives import add_store, replace
 from support.revisions import App, stall_upload
 from support.steps.mailed_payments import grid, mail, notify
+from support.steps.renewals import renew
 from support.world import OPERATOR
 
 import workloadmanager
@@ -309,6 +310,16 @@ def test_she_hears_once_that_the_pause_of_her_backups_nears_its_limit(grid, noti
     (text,) = texts
     assert "Order 1 (app): Allow its backups a longer pause" in text
     assert "paused writes for 21.0 s, and one that needs more than 30 s fails" in text
+
+
+def test_the_news_of_a_low_balance_names_the_stopped_apps_that_draw_on_it(grid, notify):
+    grid.call("farms_accept", farm_id=1, prepaid=True)
+    grid.subscribe(grid.alice)
+    deposit(grid, "1.50")
+    app = renew(App(grid, options=[{"workload_id": number, "stopped": True} for number in (3, 4)]))
+    grid.clock.now += 10 * DAY
+    (low,) = [text for text in notify() if "runs low" in text]
+    assert f"Order {app.id} is stopped, and still renews itself." in low
 
 
 def test_a_customer_hears_once_of_each_deposit_and_return_and_three_weeks_before_her_balance_runs_out(grid, notify):

@@ -99,7 +99,8 @@ def renewal_data(page: PageRequest, case: Case) -> PageData:
     elif renewing.explain_obstacle(case, page.person):
         line = "Renewals are held up"
     else:
-        line = describe_renewals(until, explain_needs(page.site.context, case))
+        needs = explain_needs(page.site.context, case)
+        line = describe_renewals(until, needs, is_default=renewing.is_default_renewal(case))
     waits_for_more = case.state is not NextAction.deploy or case.growth is not None  # a decline would be about that
     may_decline = renewing.is_renewing(case) and page.caller.tid in case.farmers and not waits_for_more
     return {"renewal": line, "may_renew": is_signer, "may_decline_renewals": may_decline}

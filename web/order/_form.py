@@ -22,7 +22,7 @@ from ._suggestions import Suggestions
 
 Fields = dict[str, Any]
 
-_ONCE = {"name": "", "time": "30", "unit": "days", "farm": "", "country": "", "customer": "", "connect": "yes"}
+_ONCE = {"name": "", "time": "", "unit": "days", "farm": "", "country": "", "customer": "", "connect": "yes"}
 _ONCE |= {"again": "", "agree": "", "delete": "1", "customer_deletes": "yes"}
 """The fields that an order has once, with their defaults."""
 

@@ -37,7 +37,7 @@ def order_page(page: PageRequest) -> PageData:
     _fill_in(form, suggestions, added)
     if isinstance(form, ComposeForm) and page.caller.tid:
         form.follow_neighbours(page.caller.tid)
-    seconds = _read_duration(page, form)
+    seconds = _read_duration(form)
     places = Places(page, calls, form, seconds)
     try:
         if does == "keep":
@@ -72,9 +72,9 @@ def order_page(page: PageRequest) -> PageData:
     }
 
 
-def _read_duration(page: PageRequest, form: OrderForm) -> int:
-    """Return the seconds that prices are for. Users of private farms can leave the duration to the place."""
-    if page.has_private_farm and not form.given.get("time", "").strip():
+def _read_duration(form: OrderForm) -> int:
+    """Return the seconds that prices are for. The customer can leave the duration to the place."""
+    if not form.given.get("time", "").strip():
         form.once |= {"time": "", "unit": "days"}
         return DURATION
     return form.seconds()

@@ -11,6 +11,7 @@ from starlette.datastructures import QueryParams
 from ... import rules
 from ...apps.operations._ordering import review_draft
 from ...drafts import Version, compute_payment_deadline, dns_records, label_from
+from ...drafts._new_order import add_default_renewal
 from ...drafts.placement._duration import find_default_duration
 from ...drafts.revisions._sharing import check_folders
 from ...models.manager import Manager
@@ -62,6 +63,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
     draft = form.draft(tid, more, takes_names=all("options" in node.features for node in offer.nodes))
     with form.locating():
         checked, notes = review_draft(calls, tid, name, draft, form.own_copies)
+    default_renewal = [] if form.once["time"] else add_default_renewal(calls, checked)
     made = checked.reservation
     case = _case_of(page, checked)
     text = rules.signed_bytes("bound", json=made.json, purpose=rules.Purpose.customer, reservation_id=0, tid=tid)
@@ -78,6 +80,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
         "total": "" if offer.asked else sum_of(case.terms.prices),
         "seconds": seconds,
         "renewal": None if offer.is_private else {"until": FOREVER, "text": describe_consent(FOREVER)},
+        "default_renewal": default_renewal,
         "passwords": form.passwords,
         "button": "Sign and deploy" if offer.is_private else "Sign the order",
         **signing(page, rules.Purpose.customer, tid, text),
