@@ -41,7 +41,7 @@ def complete(cli, monkeypatch):
         (["reservation", "list", "--state", "d"], ["deploy", "delete", "deleted"]),
         (["reservation", "list", "--state", "=", "in"], ["invalid"]),
         (["reservation", "sign", "f"], ["farmer"]),
-        (["reservation", "sign", ""], ["customer", "provision", "farmer", "change", "change-paid"]),
+        (["reservation", "sign", ""], ["customer", "provision", "farmer", "extend", "change", "change-paid"]),
         (["workload", "ex"], ["export"]),
         (["--s"], ["--store", "--set"]),
         (["reservation", "sign", "farmer", ""], ["1"]),

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from ..apps import shop_in
+from ..apps import ordering_copies, shop_in
 
 DB = "db: {image: 'postgres:15', volumes: ['rows:/var/lib/postgresql/data']}"
 APP = "app: {image: 'example/shop:1', environment: {SHOP_URL: x}}"
@@ -85,7 +85,8 @@ def test_a_copied_folder_that_a_computer_lacks_does_not_become_a_volume(shop):
     shop.write(compose("app: {image: 'notes:1', volumes: ['./conf:/etc/notes']}"))
     (shop.folder / "conf").mkdir()
     shop.write("port = 80", "conf/notes.ini")
-    shop.up()
+    with ordering_copies():
+        shop.up()
     shutil.rmtree(shop.folder / "conf")
     assert "lacks ./conf" in shop.up("--image app=notes:2").out
     assert shop.runs["app"]["volumes"] == []
