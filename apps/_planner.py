@@ -27,7 +27,6 @@ _ACTIONS = {
     "update": drafts.update_containers,
     "restart": drafts.restart_containers,
     "stop": drafts.stop_containers,
-    "start": drafts.start_containers,
 }
 
 
@@ -111,8 +110,13 @@ class Planner:
         """Return the ids of the services that an action concerns; of all if none is named."""
         return drafts.find_containers(self.base, names, with_dependencies=action == "start")
 
-    def plan_action(self, action: Action, workload_ids: Collection[int]) -> ChangePlan:
-        """Plan to update, restart, stop or start some services."""
+    def plan_action(
+        self, action: Action, workload_ids: Collection[int], names: Collection[str] = (), share: Sequence[str] = ()
+    ) -> ChangePlan:
+        """Plan to update, restart, stop or start some services. Only a start uses the typed ``names`` and ``share``."""
+        if action == "start":
+            named = drafts.find_containers(self.base, names) if names else ()
+            return self.plan(drafts.start_containers(self.manager, self.base, workload_ids, self.now, share, named))
         change = _ACTIONS[action](self.manager, self.base, workload_ids, self.now)
         if action in ("update", "restart"):
             change = self._add_data_plan(change)

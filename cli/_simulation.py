@@ -48,7 +48,7 @@ def simulated_report(workload: Workload) -> dict[str, Any] | None:
     options = rules.options_in(workload.content)
     is_suspended = "suspended" in workload.content
     is_stopped = options.stopped or is_suspended
-    report = rules.ContainerReport(done=options.restart != "always", stopped=is_stopped, suspended=is_suspended)
+    report = rules.ContainerReport(done=options.is_job or options.has_run, stopped=is_stopped, suspended=is_suspended)
     return msgspec.to_builtins(report) or None
 
 

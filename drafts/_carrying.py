@@ -5,6 +5,7 @@ from ..rules import image_form
 from ..rules.hosting._build_record import BuildRecord
 from ..rules.hosting._signed_text import Sharing, append_field
 from ._plan import Plan
+from ._restarts import is_same_container
 from .building._names import read_fingerprint
 from .compose import Project, Service
 from .finishing._kept import append_copies, make_copies
@@ -12,6 +13,7 @@ from .finishing._sealing import list_plaintexts
 from .finishing._secret_digests import Entry, Keeper, variables_set
 from .inputs._types import Fields
 from .revisions._base import Customer, RevisionBase
+from .revisions._endings import list_reruns
 from .revisions._sharing import make_refusal
 from .revisions._stopping import stays_stopped
 
@@ -55,11 +57,13 @@ def keep_secrets(
 
 
 def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, pull: bool, recreate: bool) -> None:
-    """Copy the options that no file can set. Retry a failed container that is otherwise unchanged."""
+    """Copy the options that no file can set. Run an unchanged container again if it has ended or failed."""
     listed = {entry["workload_id"]: entry for entry in made.data["options"]}
     current = present.current.of("containers")
     published = {(site["workload_id"], site["port"]) for site in made.data.get("publish", ())}
     retried = present.list_retried() | present.list_misrouted(published)
+    named = [service.id for service in present.current.services.values() if service.name.lower() in project.named]
+    reruns = list_reruns(present, named)
     if project.from_docker:
         made.data["awaits_data"] = True
     for container in made.spec.select("containers"):
@@ -72,7 +76,8 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
         if (latest := made.earlier.get(container.index)) is None:
             continue
         old = current.get(number, latest)
-        kept = {"pull": latest.options.get("pull"), "attempt": old.options.get("attempt")}
+        kept = {name: old.options.get(name) for name in ("attempt", "rerun", "has_run")}
+        kept["pull"] = latest.options.get("pull")
         if _ran_without_its_hostname(latest, options):
             del options["hostname"]
         if "cpu" not in container.stated:
@@ -84,7 +89,10 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
         options |= {name: value for name, value in kept.items() if value}
         is_forced = recreate and number in current and (not project.named or service.lower() in project.named)
         has_failed = is_selected and number in retried
-        if is_forced or (has_failed and Entry(fields, options).orders() == old.orders()):
+        has_ended = is_selected and number in reruns and not (is_forced or options.get("stopped"))
+        if has_ended and is_same_container(Entry(fields, options), old):
+            options["rerun"] = options.get("rerun", 0) + 1
+        elif is_forced or (has_failed and Entry(fields, options).orders() == old.orders()):
             options["attempt"] = options.get("attempt", 0) + 1
 
 
@@ -135,7 +143,7 @@ def record_builds(made: Plan, present: RevisionBase | None, project: Project | N
 def _choose_record(service: Service, new: Entry, versions: list[Entry]) -> BuildRecord:
     """Return the record of a container. An unchanged one keeps its own, or its node would see another version."""
     for old in versions:
-        if old.orders() == new.orders():
+        if is_same_container(new, old):
             return BuildRecord.read(old.digests)
     latest = versions[0] if versions else Entry({}, {})
     record = BuildRecord.read(latest.digests)
@@ -146,6 +154,7 @@ def _choose_record(service: Service, new: Entry, versions: list[Entry]) -> Build
     return record._replace(
         code_folders=tuple(service.code_folders),
         fixed_code=tuple(service.fixed_code),
+        has_policies=True,
         copied_folders=tuple(service.copied_folders) if has_writable_copies else None,
     )
 

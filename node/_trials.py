@@ -1,7 +1,9 @@
 """Decides whether an update can begin, and what a new version has to achieve (``docs/internals/node.md``)."""
 
+import time
 from collections.abc import Sequence
 
+from ..common.words import HOUR
 from .backups._app import App
 from .backups._updates import Versions, is_update
 from .containers._watcher import SETTLE_TIME
@@ -9,7 +11,7 @@ from .system._disks import find_pool, is_pooled
 from .system._exits import load_runs
 from .system._pool import MAKE_ROOM
 from .system._tasks import Tasks, Trial
-from .system._workload import LocalWorkload
+from .system._workload import LocalWorkload, Record
 
 _AWAITED_TIME = 1.0  # seconds after a restore, for a container that others wait for while the app is down
 
@@ -31,12 +33,22 @@ def plan_trial(app: App | None, earlier: LocalWorkload, workload: LocalWorkload,
     A start has only a stopped version to go back to, and a restore only one that does not fit the restored data.
     """
     before = earlier.load_record()
-    has_to_end = workload.options.restart != "always" and bool(before and before.is_done)
+    has_to_end = workload.options.is_job and bool(before and before.is_done)
     if workload.options.stopped or workload.options.backup:
         return Trial(seconds, has_to_end)
     if app and app.state.restored == workload.revision:
         is_awaited = any(workload.options.name in other.depends_on for other in app.revision.services.values())
         return Trial(_AWAITED_TIME if is_awaited else SETTLE_TIME, has_to_end, can_go_back=False)
-    if earlier.options.stopped:
+    if earlier.options.stopped or earlier.options.rerun < workload.options.rerun:
         return Trial(SETTLE_TIME, has_to_end, can_go_back=False)
-    return Trial(seconds, has_to_end)
+    has_to_stay = not workload.options.is_job and before is not None and _kept_running(earlier, before)
+    return Trial(seconds, has_to_end, has_to_stay=has_to_stay)
+
+
+def _kept_running(version: LocalWorkload, record: Record) -> bool:
+    """Return whether a version is no job: none that is done, none that fails, and none that is run again and again."""
+    exits = [ended for ended in load_runs(version).exits if ended.revision == version.revision]
+    codes = {ended.code for ended in exits if time.time() - ended.time < HOUR} - {None}
+    if record.is_done or version.options.is_job or 0 in codes:
+        return False
+    return record.is_server or (record.is_prepared and not codes)

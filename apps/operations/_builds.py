@@ -61,7 +61,8 @@ class Builds:
                     uploads[service] = image.saved
         draft.set_images(images, context.now, host.next_revision)
         saved = {images[service]: image for service, image in uploads.items()}
-        if size := compute_code_size(images.values(), saved, host):
+        inactive = [image for name, image in host.images.items() if name in self.project.inactive]
+        if size := compute_code_size([*images.values(), *inactive], saved, host):
             draft.add_uploads(saved, size)
         names = {job.service.name: images[job.service.name].removeprefix("docker://") for job in plan.jobs}
         return BuiltImages(names, uploads)

@@ -7,6 +7,7 @@ from typing import Literal
 
 from ... import drafts, rules
 from ...client import ssh_protocol
+from ...drafts.revisions._endings import list_done
 from ...errors import Conflict, Unavailable, WorkloadManagerError
 from ...models.replies import StatusWorkload
 from ...rules.status._labels import AppLabel
@@ -30,10 +31,7 @@ def plan_stop_or_start(
     """Plan to stop or start some services, and to wait for them. How the others are doing does not count."""
     planner = make_planner(context, context.read_base(reservation_id))
     workload_ids = planner.find_services(action, services)
-    if share:
-        plan = planner.plan(drafts.start_containers(context.manager, planner.base, workload_ids, context.now, share))
-    else:
-        plan = planner.plan_action(action, workload_ids)
+    plan = planner.plan_action(action, workload_ids, services, share)
 
     def carry_out(context: Context) -> App:
         if action == "start":  # another copy of the app may have started since the plan was made
@@ -74,7 +72,7 @@ def restart(context: Context, reservation_id: int, services: Collection[str]) ->
     refuse_expired(base.reply)
     workloads = _sort_by_dependencies(base, drafts.find_containers(base, services))
     if not services:
-        workloads = _select_running(context, base.label, workloads)
+        workloads = _select_running(context, base, workloads)
     errors = {}
     for workload in workloads:
         try:
@@ -105,10 +103,14 @@ def _sort_by_dependencies(base: drafts.RevisionBase, workload_ids: Collection[in
     return [by_name[name] for name in sorter.static_order() if name in by_name]
 
 
-def _select_running(context: Context, label: AppLabel, workloads: list[StatusWorkload]) -> list[StatusWorkload]:
-    """Return the services that are neither stopped nor done."""
+def _select_running(
+    context: Context, base: drafts.RevisionBase, workloads: list[StatusWorkload]
+) -> list[StatusWorkload]:
+    """Return the services that are not stopped, and no jobs that are done."""
+    label = base.label
+    done = {rules.format_gwid(base.id, number) for number in list_done(base.reply)}
     stopped = [_name(workload) for workload in workloads if workload.stopped and not workload.done]
-    running = [workload for workload in workloads if not (workload.stopped or workload.done)]
+    running = [workload for workload in workloads if not (workload.stopped or workload.workload_id in done)]
     if not running:
         command = "start" if stopped else "ps"
         raise Conflict(f"no service of {label} runs", next_step=f"{command} {label.selection}")

@@ -16,6 +16,10 @@ def needs_of(content: Content) -> Mapping[str, str]:
     return _options_of(content).get("depends_on") or {}
 
 
+def optional_needs_of(content: Content) -> set[str]:
+    return set(_options_of(content).get("optional") or ())
+
+
 def volumes_of(content: Content) -> set[str]:
     return {mount["volume_id"] for mount in content.get("volumes") or ()}
 
@@ -57,7 +61,7 @@ def only_stops_or_starts(earlier: Content, later: Content) -> bool:
 
 def _settings_of(content: Content) -> tuple[Content, Content]:
     fields = {name: value for name, value in content.items() if name not in ("revision", "hosts", "options")}
-    ignored = ("workload_id", "stopped", "attempt")
+    ignored = ("workload_id", "stopped", "attempt", "rerun")
     return fields, {name: value for name, value in _options_of(content).items() if name not in ignored}
 
 

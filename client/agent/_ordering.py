@@ -6,7 +6,16 @@ from graphlib import CycleError, TopologicalSorter
 from typing import Any
 
 from ...rules import parse_gwid
-from ._content import is_backup, is_stopped, name_of, needs_of, shares_of, single_files_of, volumes_of
+from ._content import (
+    is_backup,
+    is_stopped,
+    name_of,
+    needs_of,
+    optional_needs_of,
+    shares_of,
+    single_files_of,
+    volumes_of,
+)
 from ._journal import JournalEntry
 from ._preparing import has_new_version
 from ._reports import read_reported_phase
@@ -168,6 +177,9 @@ def _wait_for_dependencies(
         is_late = read_reported_phase(entry) == "late"  # it runs on, and may be migrating
         if entry.step or (has_run and (is_late or not other.is_settled)):
             raise InProgress(f"waiting for {name}")
+        has_given_up = entry.reverted or other.phase is not Phase.RUNNING or is_stopped(other.latest["content"])
+        if has_given_up and name in optional_needs_of(workload.content):
+            continue
         is_together = entry.asked == revision_of(workload.content) and needs[name] == "service_healthy"
         if entry.reverted and (is_job or is_together):
             raise RuntimeError(f"it depends on {name}, whose new version failed")

@@ -1,7 +1,7 @@
 """The environment of a service: ``env_file`` and ``environment``."""
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from ...rules import Settings
@@ -25,15 +25,17 @@ def read_environment(reader: Reader, service: Service) -> None:
     of_files = dict[str, Value]()
     files = service.part.get("env_file")
     listed = service.part.get("environment")
-    with reader.at(files):
-        for part in [files] if isinstance(files.content, dict) else files.items():
-            with reader.at(part):
-                entries |= _of_file(reader, service, part, of_files)
+    own = dict[str, _Entry]()
     with reader.at(listed):
         own = dict(_listed(reader, listed))
-        if len(entries | own) > _LIMITS.maximum_environment_entries:
-            entries = _drop_empty(reader, files, entries)
-        entries |= own
+    values = {name: value for name, (_, value) in own.items() if value}
+    with reader.at(files):
+        for part in _list_files(reader, files):
+            with reader.at(part):
+                entries |= _of_file(reader, service, part, of_files, values)
+    if len(entries | own) > _LIMITS.maximum_environment_entries:
+        entries = _drop_empty(reader, files, entries)
+    entries |= own
     for name, (part, value) in entries.items():
         with reader.at(part):
             _set(reader, service, name, part, value)
@@ -71,8 +73,19 @@ def _drop_empty(reader: Reader, files: Part, entries: dict[str, _Entry]) -> dict
     return kept
 
 
-def _of_file(reader: Reader, service: Service, part: Part, known: dict[str, Value]) -> dict[str, _Entry]:
-    """Return the variables of an entry of ``env_file``, and add them to the ``known`` ones."""
+def _list_files(reader: Reader, files: Part) -> Iterable[Part]:
+    """Return the entries of ``env_file``. As in Compose, a file that is named twice counts at its first place."""
+    parts = [files] if isinstance(files.content, dict) else files.items()
+    return {reader.text(part.get("path") if isinstance(part.content, dict) else part): part for part in parts}.values()
+
+
+def _of_file(
+    reader: Reader, service: Service, part: Part, known: dict[str, Value], values: Mapping[str, Value]
+) -> dict[str, _Entry]:
+    """Return the variables of an entry of ``env_file``, and add them to the ``known`` ones.
+
+    ``values`` are those of the service's ``environment``.
+    """
     is_long = bool(isinstance(part.content, dict) and reader.table(part, keys.ENV_FILE))
     written = reader.text(part.get("path") if is_long else part)
     form = reader.text(part.get("format"))
@@ -90,7 +103,7 @@ def _of_file(reader: Reader, service: Service, part: Part, known: dict[str, Valu
         return {}
     reader.project.secret_files.append(name)
     before = dict(known)
-    alone = reader.read_variables(name, known, is_raw=bool(form))
+    alone = reader.parse_variables(name, reader.text_file(name), known, values, is_raw=bool(form))
     own: dict[str, _Entry] = {each: (part, None) for each in alone if each not in known}
     return own | {each: (part, value) for each, value in known.items() if value is not before.get(each)}
 

@@ -18,10 +18,22 @@ _MAX_DEPTH = 16  # defaults inside of defaults
 _MAX_VALUE_LENGTH = 256 * 1024  # characters of a value; a few variables that repeat each other could fill the memory
 
 _BLANK = re.compile(r"\s*(?:#.*\s*)*")
-_ASSIGNMENT = re.compile(r"(?:export[ \t]+)?([\w.\[\]-]+)[ \t]*(?:(?P<sign>[=:])(?P<gap>[ \t]*)|(?=#|$))", re.MULTILINE)
+_ASSIGNMENT = re.compile(r"(?:export[ \t]+)?([\w.\[\]-]+)[ \t]*(?:(?P<sign>[=:])[ \t]*|(?=#|$))", re.MULTILINE)
 _QUOTED = re.compile(r"""(?:'((?:\\.|[^'\\])*)'|"((?:\\.|[^"\\])*)")[ \t]*(?=#|$)""", re.DOTALL | re.MULTILINE)
 _REST = re.compile(".*")
-_ESCAPES = {"n": "\n", "r": "\r", "t": "\t", '"': '"', "\\": "\\", "$": "$$"}
+_ESCAPE = re.compile(r"\\(0[0-9]{0,3}|.)")
+_ESCAPES = {
+    "a": "\a",
+    "b": "\b",
+    "f": "\f",
+    "n": "\n",
+    "r": "\r",
+    "t": "\t",
+    "v": "\v",
+    '"': '"',
+    "\\": "\\",
+    "$": "$$",
+}
 
 
 @dataclass
@@ -132,13 +144,19 @@ def _assignment(text: str, at: int, lookup: Lookup) -> tuple[str, Value | None, 
         return name, None, at
     if not text.startswith(("'", '"'), at):
         end = _end_of(_REST, text, at)
-        return name, interpolated(re.split(r"[ \t]#", head["gap"] + text[at:end])[0].strip(), lookup), end
+        return name, interpolated(text[at:end].partition(" #")[0].strip(), lookup), end
     if not (quoted := _QUOTED.match(text, at)):
         raise InputError(f"the quotation mark of {name} is not closed, or the line goes on after it")
     if quoted[1] is not None:
         return name, Value(quoted[1].replace("\\'", "'"), quoted[1]), quoted.end()
-    unescaped = re.sub(r"\\(.)", lambda sign: _ESCAPES.get(sign[1], sign[0]), quoted[2])
-    return name, interpolated(unescaped, lookup), quoted.end()
+    return name, interpolated(_ESCAPE.sub(_unescape, quoted[2]), lookup), quoted.end()
+
+
+def _unescape(escape: re.Match[str]) -> str:
+    """Return the character of an escape in double quotes. After a zero, three digits are its number in octal."""
+    if re.fullmatch("0[0-3][0-7]{2}", escape[1]):
+        return chr(int(escape[1], 8))
+    return _ESCAPES.get(escape[1], "\\" + escape[1].removeprefix("0"))  # Compose drops that zero in any case
 
 
 def _end_of(pattern: re.Pattern[str], text: str, at: int) -> int:

@@ -39,17 +39,26 @@ def read_shared_networks(reader: Reader, key: Part, flags: Sequence[str]) -> Non
     """Join what the flags name, or else what the key names. Without both, the app stays in its networks."""
     networks = _read_networks(reader)
     entries = reader.read_whole_list(key, "--join", flags)
+    inactive = [service for service in reader.deployed.networks if service.lower() in reader.project.inactive]
+    of_inactive = {name: service for service in inactive for name in reader.deployed.networks[service]}
     if entries is None:
         for name in sorted({name for joined in reader.deployed.networks.values() for name in joined}):
             with reader.at(reader.top.get("networks")):
                 _join(reader, name, _find_staying(reader, networks, name))
+    joined = set()
     for part, text in entries or ():
         with reader.at(part):
             reader.spend(part, 16 * len(networks))
             name, members = _resolve(reader, networks, text.lower())
-            if not (members or part.source):
+            joined.add(name)
+            if not (members or part.source or name in of_inactive):
                 raise InputError(f"no service that runs has {brief(text)} in its networks; list it there")
             _join(reader, name, members)
+    for name in sorted(of_inactive.keys() - joined) if entries is not None else ():
+        advice = "to take it out, choose its profile too"
+        reader.refuse(
+            Part(None, "--join") if flags else key, f"lacks {name}, which {of_inactive[name]} is in; {advice}"
+        )
     _note_networks(reader, networks)
 
 
@@ -136,7 +145,7 @@ def _iter_names(reader: Reader, service: Service, membership: Part) -> Iterator[
     yield from map(reader.text, membership.get("aliases").items())
     yield reader.text(service.part.get("hostname"))
     yield reader.text(service.part.get("container_name"))
-    yield f"{reader.app_name}-{service.name}-1"
+    yield ("_" if reader.switch("COMPOSE_COMPATIBILITY") else "-").join((reader.app_name, service.name, "1"))
 
 
 def _note_networks(reader: Reader, networks: Sequence[_Network]) -> None:

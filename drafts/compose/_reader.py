@@ -34,6 +34,11 @@ class LimitExceeded(Exception):
     """Aborts the reading. Its argument is the `Problem`."""
 
 
+def read_switch(text: str) -> bool | None:
+    """Parse a boolean of the shell, which can also be 1 or 0; None for other strings."""
+    return {"1": True, "t": True, "0": False, "f": False}.get(text.strip().lower(), truth_in(text))
+
+
 class Reader:
     """The state of one reading. Values are interpolated on demand, so unused variables are neither listed nor needed.
 
@@ -47,7 +52,7 @@ class Reader:
         name: the name of the project, once it is known; it can be that of the folder.
         deployed: what its reservation has already.
         has_overlays: whether further files are merged into ``top``.
-        has_env_files: whether other files take the place of ``.env``.
+        has_env_files: whether other files take the place of ``.env``, or that is turned off.
     """
 
     def __init__(
@@ -155,6 +160,11 @@ class Reader:
             return Value(self._shell[name], of_shell={name: None})
         return self.dotenv.get(name)
 
+    def switch(self, name: str) -> bool | None:
+        """Return a variable of Compose that turns something on or off; None if it is not set."""
+        variable = self.variable(name)
+        return read_switch(variable.text) if variable else None
+
     def passed_on(self, part: Part, name: str) -> Value:
         """Return the value of a variable that the file names without a value."""
         variable = self.variable(name)
@@ -251,18 +261,25 @@ class Reader:
         self.project.files.append(name)
         return text_of(content, name)
 
-    def read_variables(self, name: str, into: dict[str, Value], *, is_raw: bool = False) -> list[str]:
-        """Add the variables of a file to those before it, which it can use. Return the names without a value."""
-        return self.parse_variables(name, self.text_file(name), into, is_raw=is_raw)
+    def parse_variables(
+        self,
+        name: str,
+        text: str,
+        into: dict[str, Value],
+        own: Mapping[str, Value] | None = None,
+        *,
+        is_raw: bool = False,
+    ) -> list[str]:
+        """Add the variables of a file to those before it. Return the names without a value.
 
-    def parse_variables(self, name: str, text: str, into: dict[str, Value], *, is_raw: bool = False) -> list[str]:
-        """Do as `read_variables`, for a file that has been read."""
+        As in Compose, it can use those of the shell and ``.env``, then a service's ``own``, and then those before it.
+        """
         whole = Part(None, source=name)
         alone = []
         self.spend(whole, len(text) + len(into))
 
         def lookup(variable: str) -> Value | None:
-            found = self.variable(variable) or into.get(variable)
+            found = self.variable(variable) or (own or {}).get(variable) or into.get(variable)
             self.spend(whole, len(found.text) + len(found.given) + len(found.unset) if found else 0)
             return found
 
@@ -274,4 +291,6 @@ class Reader:
                 into[found[0]] = found[1]
             else:
                 alone.append(found[0])
+                if self.variable(found[0]):  # which then replaces an earlier line
+                    into.pop(found[0], None)
         return alone

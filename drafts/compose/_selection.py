@@ -8,11 +8,12 @@ from typing import NamedTuple
 from ...errors import InputError, printable
 from ._folder import compose_file_in, folder_at
 from ._interpolation import Value
-from ._reader import LimitExceeded, Reader
+from ._reader import LimitExceeded, Reader, read_switch
 from ._tree import Part
 
 COMPOSE_FILE = "COMPOSE_FILE"
 _SEPARATOR = "COMPOSE_PATH_SEPARATOR"
+_NO_DOTENV = "COMPOSE_DISABLE_ENV_FILE"
 
 EnvFiles = Sequence[tuple[str, str]]
 """The files that take the place of ``.env``, each as its path and its content. A later one wins."""
@@ -68,9 +69,17 @@ def read_dotenv(folder: Path, environ: Mapping[str, str], env_files: EnvFiles = 
     return reader.dotenv
 
 
+def is_dotenv_off(environ: Mapping[str, str]) -> bool:
+    """Return whether the shell says that no ``.env`` is read."""
+    is_off = read_switch(environ.get(_NO_DOTENV) or "false")
+    if is_off is None:
+        raise InputError("must be true or false", path=_NO_DOTENV)
+    return is_off
+
+
 def _may_name_files(env_file: Path, environ: Mapping[str, str]) -> bool:
     """Return whether a ``.env`` concerns the choice of files. Another one may belong to any program."""
-    if not (env_file.is_file() and os.access(env_file, os.R_OK)):
+    if is_dotenv_off(environ) or not (env_file.is_file() and os.access(env_file, os.R_OK)):
         return False
     if environ.get(COMPOSE_FILE):
         return True

@@ -183,9 +183,22 @@ class _Settings:
         word, _, attempts = self._text(part).lower().partition(":")
         if word and word not in _RESTARTS:
             raise part.error(f'"{brief(word, 40)}" is none of no, always, on-failure and unless-stopped')
-        if attempts:
-            self._reader.note(part, f"the number of attempts is ignored: {keys.OWN_RESTARTS}")
-        self._set("restart", _RESTARTS.get(word))
+        if word and not self._service.part.get("deploy").get("restart_policy").content:  # which wins, as in Compose
+            self._set_policy(part, word, attempts)
+
+    def _restart_policy(self, policy: Part) -> None:
+        condition = policy.get("condition")
+        word = self._text(condition).lower()
+        if word and word not in _RESTARTS:
+            raise condition.error(f'"{brief(word, 40)}" is none of none, on-failure and any')
+        if word:
+            self._set_policy(condition, word, self._text(policy.get("max_attempts")))
+
+    def _set_policy(self, key: Part, word: str, attempts: str) -> None:
+        self._service.restart_key = key
+        self._set("restart", _RESTARTS[word])
+        if word == "on-failure":
+            self._set("max_restarts", whole_number(attempts or "0"))
 
     def ports(self, part: Part) -> None:
         self._service.ports = self.listed(part)
@@ -245,7 +258,7 @@ class _Settings:
         for inner, read in (
             (limits.get("cpus"), self.cpus),
             (limits.get("memory"), self.mem_limit),
-            (policy.get("condition"), self.restart),
+            (policy, self._restart_policy),
             (part.get("replicas"), self.scale),
         ):
             with self._reader.at(inner):
@@ -253,7 +266,7 @@ class _Settings:
 
     def scale(self, part: Part) -> None:
         if (count := self._text(part)) == "0":
-            raise part.error("is 0; to leave the service out, give it a profile, as in profiles: [off]")
+            raise part.error("is 0; to leave the service out, give it a profile, as in profiles: [off], and stop it")
         if count not in ("", "1"):
             raise part.error(keys.ONE_CONTAINER)
 

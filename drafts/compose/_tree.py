@@ -16,9 +16,12 @@ _MAX_DEPTH = 32
 NOT_TEXT = re.compile("[\0\ud800-\udfff]")
 _TAGS = ("!reset", "!override")
 _REPLACED = re.compile(r"services\..+\.(command|entrypoint|healthcheck\.test)")
-_NAMED = re.compile(r"services\..+\.(environment|labels|depends_on|networks|build\.args)")
+_VALUES = r"services\..+\.(environment|labels|build\.args)"
+_NAMED = re.compile(rf"{_VALUES}|services\..+\.networks")
+_VALUE = re.compile(rf"{_VALUES}[.[].*", re.DOTALL)  # there, a name without a value means something
+_DEPENDENCIES = re.compile(r"services\..+\.depends_on")
 _BUILD = re.compile(r"services\.[^.]+\.build")
-_LISTED = re.compile(r"services\..+\.(env_file|tmpfs)")
+_LISTED = re.compile(r"services\..+\.(env_file|tmpfs|dns|dns_opt|dns_search)")
 
 Content: TypeAlias = "str | list[Part] | dict[str, Part] | None"
 
@@ -100,11 +103,17 @@ def _part(text: OrderText, data: object, path: str, depth: int) -> Part:
 
 
 def merged(base: Part, override: Part) -> Part:
-    """Return a part with its override, by Docker's rules: mappings are merged, lists are joined, all else replaced."""
+    """Return a part with its override, by Docker's rules: mappings are merged, lists are joined, all else replaced.
+
+    A key without a value changes nothing, except for commands and variables.
+    """
     if override.tag == "!override" or _REPLACED.fullmatch(base.path):
         return merged(Part(None), replace(override, tag=""))
     if _NAMED.fullmatch(base.path):
         base, override = (replace(each, content=each.named()) for each in (base, override))
+    elif _DEPENDENCIES.fullmatch(base.path):
+        base = _spell_out_dependencies(base)
+        override = _spell_out_dependencies(override)
     elif _LISTED.fullmatch(base.path):
         base, override = (replace(each, content=each.items()) for each in (base, override))
     elif _BUILD.fullmatch(base.path):
@@ -117,8 +126,23 @@ def merged(base: Part, override: Part) -> Part:
         kept = {key: each for key, each in fields.items() if override.get(key).tag != "!reset"}
         return replace(base if base.content else override, content=kept)
     if isinstance(base.content, list) and isinstance(override.content, list):
-        return replace(base, content=[*base.content, *override.content])
-    return base if override.content is None and isinstance(base.content, dict | list) else override
+        known = {each.content for each in base.content if isinstance(each.content, str)}
+        added = [each for each in override.content if not (isinstance(each.content, str) and each.content in known)]
+        return replace(base, content=[*base.content, *added])
+    is_empty = override.content is None and base.content is not None and not _VALUE.fullmatch(base.path)
+    return base if is_empty else override
+
+
+def _spell_out_dependencies(listed: Part) -> Part:
+    """Return ``depends_on`` as a mapping. A name in a list stands for the defaults, which replace earlier values."""
+    if isinstance(listed.content, dict):
+        return listed
+    defaults = {"condition": "service_started", "required": "true"}
+    content = {
+        each.typed(): replace(each, content={key: replace(each, content=text) for key, text in defaults.items()})
+        for each in listed.items()
+    }
+    return replace(listed, content=content)
 
 
 def _spell_out_build(build: Part) -> Part:

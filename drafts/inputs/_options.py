@@ -23,6 +23,7 @@ ReadFile: TypeAlias = Callable[[str], File]
 
 CONDITIONS = ("service_started", "service_healthy", "service_completed_successfully")
 _RESTARTS = {"always": "always", "unless-stopped": "always", "no": "no", "false": "no", "on-failure": "on-failure"}
+_RESTARTS |= {"unless-done": "unless-done"}
 _TEST_KINDS = ("CMD", "CMD-SHELL", "NONE")
 _INTERVALS = tuple(name for name in Healthcheck.__struct_fields__ if name not in ("test", "retries"))
 
@@ -276,6 +277,7 @@ _PLAIN: Mapping[str, Callable[[Any], object]] = {
     "stop_grace_period": lambda value: seconds_in(_string(value)),
     "stop_signal": lambda value: signal_in(_string(value)),
     "restart": partial(_one_of, meanings=_RESTARTS),
+    "max_restarts": lambda value: whole_number(_string(value)),
     "millicores": int,  # which the reader of files takes from capacity.cpu
 }
 """The parsers of the simple options, which are never secret."""

@@ -47,6 +47,7 @@ class Edit:
     publish: Sequence[Publication] | None = None  # replaces all public names
     stopped: bool | None = None
     is_new_attempt: bool = False  # its node tries it again, although nothing else differs
+    is_rerun: bool = False  # its program, which has ended, runs again with its files
     pulls_again: bool = False  # its node looks up the tag of its image again
     moved_mounts: dict[str, str] = field(default_factory=dict)  # new mount points, by the present ones
     new_volumes: dict[str, int] = field(default_factory=dict)  # GiB, by mount point
@@ -180,6 +181,8 @@ def _edit_options(options: OptionFields, changes: Edit) -> None:
         options["folders"] = {**options.get("folders", {}), **changes.folders}
     if changes.is_new_attempt:
         options["attempt"] = options.get("attempt", 0) + 1
+    if changes.is_rerun:
+        options["rerun"] = options.get("rerun", 0) + 1
     if changes.pulls_again:
         options["pull"] = options.get("pull", 0) + 1
 

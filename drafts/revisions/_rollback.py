@@ -21,6 +21,7 @@ from ..inputs._types import RevisionFields, as_written_container
 from ._base import Customer, RevisionBase, Version, complete_data, is_signed_by, read_digests
 from ._code_folders import select_workloads
 from ._data import FindFolders, add_data_plan, warn_of_returning_files
+from ._endings import list_done
 from ._entries import ContainerEntry, list_revisable_ids
 from ._mounts import keep_filled_volumes
 from ._propose import NOT_OWN, Change, ids_to_delete, propose
@@ -157,7 +158,8 @@ def _find_last_change(present: RevisionBase, revisions: Iterable[Revision]) -> i
     backup_ids = present.current.containers.keys() - present.current.services.keys()
 
     def is_change(revision: Revision) -> bool:
-        changed_workloads = {step.workload_id for step in revision.plan if step.fields != ["stopped"]}
+        changes = [step for step in revision.plan if not step.fields or set(step.fields) - {"stopped", "rerun"}]
+        changed_workloads = {step.workload_id for step in changes}
         return bool(revision.since and changed_workloads - backup_ids)
 
     return max((revision.number for revision in revisions if is_change(revision)), default=1)
@@ -211,11 +213,19 @@ def _keep_current_state(present: RevisionBase, service: ContainerEntry) -> None:
     service.options.pop("stopped", None)
     service.options.pop("attempt", None)
     service.options.pop("pull", None)
+    service.options.pop("rerun", None)
+    service.options.pop("has_run", None)
     if stays_stopped(present, service.id):
         service.options["stopped"] = True
     current_options = present.current.get_options(service.id)
     if attempt := current_options.get("attempt"):
         service.options["attempt"] = attempt
+    if rerun := current_options.get("rerun"):
+        service.options["rerun"] = rerun
+    if current_options.get("has_run"):
+        service.options["has_run"] = True
+    if current_options.get("restart") == "unless-done" and service.id in list_done(present.reply):
+        service.options.setdefault("restart", "unless-done")  # with "always", a job would run again and again
     running_options = present.running[service.id].options if service.id in present.running else current_options
     if pull := running_options.get("pull"):
         service.options["pull"] = pull

@@ -29,8 +29,11 @@ def republish(
     requested: str,
     defaults: Defaults,
     unpublish: Sequence[str],
-) -> None:
-    """Resolve the public names of matched containers. They keep their current names, except those to ``unpublish``."""
+) -> set[str]:
+    """Resolve the public names of matched containers. They keep their current names, except those to ``unpublish``.
+
+    Return those as whole host names.
+    """
 
     def find_ports(container: Mapping[str, object]) -> Sequence[int]:
         return present.ports_of(container) or defaults.ports_of(container)
@@ -44,6 +47,7 @@ def republish(
         if publication.name in removed_names:
             message = f"publishes {publication.name}, which is to be removed; take it out here"
             raise InputError.of([publication.problem(message)])
+    return removed_names
 
 
 def sites_after(manager: Manager, change: Change) -> list[SiteStatus]:

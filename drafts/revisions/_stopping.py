@@ -14,6 +14,7 @@ from ..backups._lineage import check_sole_writer
 from ..inputs._share_syntax import SHARE, is_shared, read_share
 from ._base import RevisionBase
 from ._edits import Edit, Edits, copy_current, edit
+from ._endings import list_reruns
 from ._entries import ContainerEntry, ensure_options
 from ._propose import Change, label_of, propose
 from ._running import add_running, pin_image
@@ -115,10 +116,16 @@ def _is_same(signed: ContainerEntry, running: ContainerEntry | None, digest: str
 
 
 def start_containers(
-    manager: Manager, present: RevisionBase, numbers: Collection[int], now: int, share: Sequence[str] = ()
+    manager: Manager,
+    present: RevisionBase,
+    numbers: Collection[int],
+    now: int,
+    share: Sequence[str] = (),
+    named: Collection[int] = (),
 ) -> Change:
     """Build the revision that starts some containers. One whose last start has failed gets a new attempt.
 
+    A server that has ended runs again, and so does a job with ``unless-done`` that the customer has ``named``.
     ``share`` has the values of ``--share``. They give a moved or restored app the folders that it lacks.
 
     Raises:
@@ -130,6 +137,8 @@ def start_containers(
         number = parse_gwid(workload.workload_id).workload_id
         if number in numbers and workload.stopped:
             edits.setdefault(number, Edit(is_new_attempt=True))
+    for number in list_reruns(present, named).intersection(numbers):
+        edits.setdefault(number, Edit()).is_rerun = True
     if not share:
         return _propose_edits(manager, present, Edits(edits), now)
     shares = sorted({read_share(text, is_alone=len(share) == 1, path=SHARE) for text in share} - {""})

@@ -1,8 +1,12 @@
-"""Records the starts and exits of a container in its folder, so that they outlive the agent and each revision."""
+"""Records the starts and exits of a container in its folder, so that they outlive the agent and each revision.
+
+`judge_end` decides whether a program runs again (``docs/compose.md``, "Services that end").
+"""
 
 import logging
 import subprocess
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 import msgspec
@@ -13,12 +17,15 @@ from ...errors import in_words
 from ...rules.reservation._runs import KILLED, MAX_EXITS, Exit, Runs
 from ._podman import ContainerState
 from ._process import BOOT_ID, spawn
-from ._workload import LocalWorkload
+from ._workload import LocalWorkload, Record
 
 logger = logging.getLogger(__name__)
 
 _FILE = "runs.json"
 _KILL_INTERVAL = 60  # seconds between two records of kills, as each makes a report
+
+Explain = Callable[[str], str]
+"""Returns why a program has ended, with a further clause and its last logs."""
 
 
 def load_runs(workload: LocalWorkload) -> Runs:
@@ -50,7 +57,7 @@ def record_exit(workload: LocalWorkload, state: ContainerState, *, on_trial: boo
     runs = load_runs(workload)
     if not runs.started:
         return
-    if state.exit_code == 0 and workload.options.restart != "always":
+    if state.exit_code == 0 and workload.options.is_job:
         record_stop(workload)
         return
     ended = Exit(state.finished or int(time.time()), revision=workload.revision, on_trial=on_trial)
@@ -76,6 +83,56 @@ def record_kills(workload: LocalWorkload, total: int, now: int) -> None:
     memory = workload.limits.memory
     kill = Exit(now, KILLED, out_of_memory=True, memory=memory, revision=workload.revision, ran_on=True)
     _save(workload, replace(runs, kills=(*runs.kills, kill)[-MAX_EXITS:], killed=total))
+
+
+def judge_end(
+    workload: LocalWorkload, record: Record, state: ContainerState, explain: Explain, *, is_public: bool
+) -> None:
+    """Record whether a program is done, or has failed for good. Idempotent."""
+    options = workload.options
+    if record.has_ended or options.restart == "always" or state.exit_code is None:
+        return
+    # A shutdown stops all programs, and a server then exits with code 0, too.
+    is_interrupted = record.ignores_end or record.boot_id != BOOT_ID.read_text(encoding="ascii") or is_shutting_down()
+    if is_interrupted and not (options.restart == "no" and state.exit_code == 0):
+        return
+    if state.exit_code == 0 and (options.is_job or not is_public):
+        record.is_done = True
+    elif state.exit_code == 0:
+        record.failure = explain(", so nothing answers at its public address; start it, or give it restart: always")
+    elif options.restart == "no":
+        record.failure = explain("")
+    elif options.max_restarts:
+        record.ignores_end = True
+        record.failed_runs += 1
+        if record.failed_runs > options.max_restarts:
+            record.failure = explain(f", and has failed {record.failed_runs} times, so it is not restarted")
+    else:
+        return
+    workload.save_record(record)
+    if record.is_done:
+        record_stop(workload)
+
+
+def ignore_end(version: LocalWorkload) -> None:
+    """Record that the node itself ends a program, so that no later task takes its exit code for a result."""
+    record = version.load_record()
+    if record and not record.ignores_end:
+        record.ignores_end = True
+        try:
+            version.save_record(record)
+        except OSError as error:  # a full disk must not keep a container from stopping
+            logger.warning("the stop of workload %s could not be recorded: %s", version.gwid, in_words(error))
+
+
+def forget_end(workload: LocalWorkload) -> None:
+    """Let a program that has ended run again, with all its restarts."""
+    record = workload.load_record()
+    if record and (record.has_ended or record.failed_runs):
+        record.is_done = False
+        record.failure = ""
+        record.failed_runs = 0
+        workload.save_record(record)
 
 
 def _save(workload: LocalWorkload, runs: Runs) -> None:

@@ -12,6 +12,7 @@ _COPIED = "build.copied."
 _LISTS_COPIED = "build.lists_copied"
 _VARIABLE = "build.variable."
 _OMITS_SECRETS = "build.omits_secrets"
+_HAS_POLICIES = "build.has_policies"
 _NO_DIGEST = "".zfill(32)
 
 
@@ -23,6 +24,7 @@ class BuildRecord(NamedTuple):
     omits_secrets: bool = False  # whether files with secrets were kept out of its build
     fixed_code: tuple[str, ...] = ()  # mounts that are left out, too, but get no data: files and read-only folders
     copied_folders: tuple[str, ...] | None = None  # the writable folders that are copies; None if that is not noted
+    has_policies: bool = False  # whether it has all that its file says about restarts; version 0.22 left some out
 
     @classmethod
     def read(cls, labels: Collection[str]) -> Self:
@@ -31,9 +33,8 @@ class BuildRecord(NamedTuple):
         variables = tuple(label.removeprefix(_VARIABLE) for label in labels if label.startswith(_VARIABLE))
         fixed_code = tuple(label.removeprefix(_FIXED_CODE) for label in labels if label.startswith(_FIXED_CODE))
         copied = tuple(label.removeprefix(_COPIED) for label in labels if label.startswith(_COPIED))
-        return cls(
-            folders, variables, _OMITS_SECRETS in labels, fixed_code, copied if _LISTS_COPIED in labels else None
-        )
+        copied_folders = copied if _LISTS_COPIED in labels else None
+        return cls(folders, variables, _OMITS_SECRETS in labels, fixed_code, copied_folders, _HAS_POLICIES in labels)
 
     def as_labels(self) -> dict[str, str]:
         """Return its entries for the option ``secrets``."""
@@ -44,4 +45,6 @@ class BuildRecord(NamedTuple):
             labels += [_LISTS_COPIED, *(f"{_COPIED}{folder}" for folder in self.copied_folders)]
         if self.omits_secrets:
             labels.append(_OMITS_SECRETS)
+        if self.has_policies:
+            labels.append(_HAS_POLICIES)
         return dict.fromkeys(labels, _NO_DIGEST)

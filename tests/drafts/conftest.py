@@ -34,7 +34,7 @@ class DraftingWorld:
         usual = {
             "kinds": ["container", "volume", "network", "zdb"],
             "images": ["docker"],
-            "features": ["options", "filled"],
+            "features": ["options", "filled", "restarts"],
         }
         self.manager.nodes_offer(node_id=key.node_id, **usual | offer)
 

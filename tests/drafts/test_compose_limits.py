@@ -29,7 +29,7 @@ SERVICES = {
 
 @pytest.fixture(scope="module")
 def manager(shared):
-    offer = {"features": ["options", "networks", "change"]}
+    offer = {"features": ["options", "networks", "change", "restarts"]}
     shared.add_node(LARGE, "large", address="192.0.2.9", cores=128, ssd=10_000, **offer)
     return shared.manager
 

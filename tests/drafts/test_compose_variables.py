@@ -86,7 +86,7 @@ def test_a_file_of_variables_is_read_as_people_write_it():
         # a comment
         export PLAIN = two words   # and a comment
         HASH=a#b
-        NOTHING= # yet
+        COLOUR= #fff
         SINGLE='$SET \n # it\'s'
         DOUBLE="$SET\t\"${PLAIN}\" \$SET" # a comment
         YAML: 1
@@ -98,7 +98,7 @@ b"
     assert one("env_file: [{path: ./app.env}]", {"app.env": lines}, environ=SHELL).environment == {
         "PLAIN": "two words",
         "HASH": "a#b",
-        "NOTHING": "",
+        "COLOUR": "#fff",
         "SINGLE": r"$SET \n # it's",
         "DOUBLE": 'one\t"two words" $SET',
         "YAML": "1",
@@ -137,7 +137,12 @@ def test_only_the_variables_of_the_shell_that_arrive_are_listed_and_never_the_pr
 def test_a_command_is_sealed_if_it_reads_a_variable():
     fields = "entrypoint: [run, $$HOME]\ncommand: --password $SET\nhealthcheck: {test: 'ping ${UNSET:-x}', retries: 2}"
     options = one(fields, environ=SHELL).options()
-    assert options.public == {"name": "web", "entrypoint": ["run", "$HOME"], "millicores": 250}
+    assert options.public == {
+        "name": "web",
+        "entrypoint": ["run", "$HOME"],
+        "restart": "unless-done",
+        "millicores": 250,
+    }
     assert options.secret == {
         "command": ["--password", "one"],
         "healthcheck": {"test": ["CMD-SHELL", "ping x"], "retries": 2},

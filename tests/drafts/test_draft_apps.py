@@ -44,7 +44,7 @@ class Swapping(Between):
 
 
 def test_a_node_that_can_change_is_chosen_before_one_with_more_capacity(grid):
-    grid.add_node(OTHER, "south", cores=1, features=["options", "change"])
+    grid.add_node(OTHER, "south", cores=1, features=["options", "change", "restarts"])
     order = ordered(grid.manager)
     assert order.dry_run.reservation.data_reservation.containers[0].node_id == OTHER.node_id
     app, found = app_at(grid.manager, COMPOSE.replace("nginx:1", "nginx:2"))
@@ -71,7 +71,7 @@ def test_a_reservation_of_that_name_which_somebody_else_wrote_is_not_taken_over(
 
 
 def revise_with_order_file(grid, text, **sources):
-    grid.add_node(OTHER, "south", features=["options", "change"])
+    grid.add_node(OTHER, "south", features=["options", "change", "restarts"])
     ordered(grid.manager)
     app = App(grid.manager, text, "order.yaml", int(time.time()), Sources(**sources), "shop", "")
     return app.revise(CUSTOMER, 1)
@@ -96,7 +96,7 @@ def test_a_revision_whose_listed_options_name_no_workload_is_refused_at_that_ent
 )
 def test_a_revision_follows_a_gateway_to_an_address_that_its_node_can_reach(grid, address, is_followed):
     gateway = {"kinds": ["network"], "gateway": "gw.example", "features": ["options", "change"]}
-    grid.add_node(NODE, "north", address="192.168.1.7", features=["options", "change"])
+    grid.add_node(NODE, "north", address="192.168.1.7", features=["options", "change", "restarts"])
     grid.add_node(OTHER, "harbour", address="198.51.100.2", **gateway)
     ordered(grid.manager)
     grid.add_node(OTHER, "harbour", address=address, **gateway)
@@ -106,7 +106,7 @@ def test_a_revision_follows_a_gateway_to_an_address_that_its_node_can_reach(grid
 
 
 def test_a_new_order_says_what_the_node_of_another_farmer_records_closes_and_limits(grid):
-    offer = {"kinds": ["container", "network"], "images": ["docker"], "features": ["options", "traffic"]}
+    offer = {"kinds": ["container", "network"], "images": ["docker"], "features": ["options", "traffic", "restarts"]}
     grid.manager.nodes_offer(node_id=NODE.node_id, bandwidth=1500, **offer)
     app, _ = app_at(grid.manager)
     own = " ".join(app.plan_order(CUSTOMER).remarks)

@@ -99,7 +99,7 @@ def test_a_string_entrypoint_stays_in_the_model_and_reads_no_variable(shared):
         ("command: echo ${HOME}", "command", "HOME is not set: export HOME=…, or write $${HOME}"),
         ("command: echo ${A%b}", "command", "write $${ to keep it"),
         ("shm_size: 256", "shm_size", "has no unit"),
-        ("restart: on-failure:3", "restart", "is none of always, unless-stopped, no and on-failure"),
+        ("restart: on-failure:3", "restart", "is none of always, unless-stopped, no, on-failure and unless-done"),
         ("init: perhaps", "init", "must be yes or no"),
         ("capacity: {cpu: 0.001}", "capacity.cpu", "less than the minimum"),
         ("capacity: {cpu: 0.3333}", "capacity.cpu", "write 0.333"),

@@ -6,7 +6,7 @@ DB, APP, VOLUME = 2, 3, 4
 
 def offer(world, machine, **changes):
     """Let a node offer what a real one does."""
-    features = ["options", "networks", "stop", "mounts", "hostname"]
+    features = ["options", "networks", "stop", "mounts", "hostname", "restarts"]
     offered = {"kinds": ["container", "volume", "network"], "images": ["docker"], "features": features}
     world.call("nodes_offer", node_id=machine.node_id, **offered | changes)
 

@@ -6,7 +6,7 @@ from support.money import DAY
 
 from workloadmanager.signing import sign
 
-FEATURES = ["options", "networks", "change", "stop", "mounts", "hostname", "grace", "backup", "recovery"]
+FEATURES = ["options", "networks", "change", "stop", "mounts", "hostname", "grace", "backup", "recovery", "restarts"]
 
 
 def offer_change(world, machine, features=FEATURES):

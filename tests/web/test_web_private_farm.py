@@ -24,7 +24,8 @@ def visit(new_world):
     node = {"node_id": world.north.node_id, "farm_id": 1, "address": "185.69.166.1", "total_resources": total}
     world.call("nodes_add", node=node)
     offered = {"kinds": ["container", "volume", "network"], "images": ["docker"], "gateway": "gw.example"}
-    world.call("nodes_offer", node_id=world.north.node_id, features=["options", "change", "stop", "backup"], **offered)
+    features = ["options", "change", "stop", "backup", "restarts"]
+    world.call("nodes_offer", node_id=world.north.node_id, features=features, **offered)
     world.call("farms_accept", farm_id=1, add=[world.frank.tid])
     server = Server(world, secrets={f"user:{world.frank.tid}": FRANK})
 
@@ -126,7 +127,13 @@ def test_in_a_pool_the_page_shows_no_cores_for_a_service_without_that_limit(new_
 def test_her_pages_show_what_her_app_uses_and_speak_of_its_end_only_in_its_last_year(new_world, visit):
     used = [{"reservation_id": 1, "name": "blog", "memory": 300, "disk": 2048}]
     pool = {"cores": 2, "memory": 2048, "used_memory": 300, "disk": 9000, "used_disk": 2048, "apps": used}
-    offer(new_world, new_world.north, gateway="gw.example", pool=pool, features=["options", "change", "stop", "mounts"])
+    offer(
+        new_world,
+        new_world.north,
+        gateway="gw.example",
+        pool=pool,
+        features=["options", "change", "stop", "mounts", "restarts"],
+    )
     image = f"example/blog:build-{'1' * 12}-{'3' * 6}@sha256:{'2' * 64}"
     pages = {"form": visit("/order"), "review": visit("/order", ORDER | {"image": image})}
     app = new_world.register_signed(json.loads(find_value(pages["review"], "json")), new_world.frank)
@@ -164,7 +171,7 @@ def test_an_app_that_uses_less_than_its_node_counts_is_not_said_to_use_nothing(n
 
 def review_file(world, visit, service, rest=""):
     """Return the words of the review of a file with one service, on a node that opens ports and records traffic."""
-    offer(world, world.north, features=["options", "change", "ports", "traffic"], owner_id=world.frank.tid)
+    offer(world, world.north, features=["options", "change", "ports", "traffic", "restarts"], owner_id=world.frank.tid)
     file = f"services: {{git: {{image: 'gitea/gitea:1', {service}}}}}\n{rest}"
     review = visit("/order", {"compose": "yes", "file": file, "name": "forge", "do": "review"})
     return str(review).rpartition("Deploy this?")[2].partition("Sign and deploy")[0]

@@ -11,7 +11,7 @@ from ...models.manager import Manager
 from ...models.replies import Revision
 
 _MAX_COMPARED = 20  # the latest revisions, beside the first; each costs a call
-_NOT_SETTINGS = ("workload_id", "flist", "network_connection", "attempt", "pull", "stopped")
+_NOT_SETTINGS = ("workload_id", "flist", "network_connection", "attempt", "pull", "stopped", "rerun", "has_run")
 """The fields and options of a container that a rollback does not copy as they were."""
 
 

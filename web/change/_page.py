@@ -7,6 +7,7 @@ from starlette.datastructures import QueryParams
 from ... import apps, drafts, rules
 from ...actors import Role
 from ...drafts import RevisionBase
+from ...drafts.revisions._endings import list_reruns
 from ...errors import Conflict, PermissionDenied, WorkloadManagerError
 from ...models.manager import Manager
 from ...rules import NextAction
@@ -92,6 +93,7 @@ def change_page(page: PageRequest) -> PageData:
         "failures": {number: statuses[number] for number in present.list_retried()},
         "domains": _domains(page),
         "stopped": present.current.stopped,
+        "ended": list_reruns(present, present.current.services),
         "disk_names": _name_disks(page, present),
     }
 

@@ -292,7 +292,7 @@ class Earlier:
 
 def _fit(options: _Fields, neighbours: Sequence[str], *, is_same: bool) -> list[str]:
     """Remove the options that a copied container cannot keep. Return remarks on what is missing."""
-    for name in ("attempt", "pull", "secrets"):  # these only distinguish the earlier revisions
+    for name in ("attempt", "pull", "rerun", "has_run", "secrets"):  # these only distinguish the earlier revisions
         options.pop(name, None)
     options.pop("millicores", None)  # the form has them
     gone = [name for name in options.get("depends_on", ()) if name not in neighbours]

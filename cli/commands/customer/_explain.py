@@ -59,7 +59,8 @@ OPTIONS = {
         "list or table",
         "containers that it waits for: service_started, service_healthy or service_completed_successfully",
     ),
-    "restart": ("always, no or on-failure", "no and on-failure make it a job, which is done after exit code 0"),
+    "restart": ("always, no, on-failure or unless-done", "with all but always, it is done after exit code 0"),
+    "max_restarts": ("integer", "how often on-failure restarts it; by default without end"),
     "stop_grace_period": (
         "duration",
         "how long the program has to end after its stop signal; 10s by default",

@@ -52,7 +52,7 @@ def start(
     name: Name = "",
     timeout: Timeout = 0,
 ) -> None:
-    """What a service depends on starts, too. Its node restarts one that exits.
+    """What a service depends on starts, too. A job that is done runs again only if you name it, and it has no restart.
 
     This signs a revision, with the exit statuses of up.
     """

@@ -39,7 +39,7 @@ def _read_words(reader: Reader, service: Service, key: str) -> list[str]:
     with reader.at(part):
         for item in part.items():
             words += reader.text(item).split()
-    return [word for word in words if word != "."]
+    return [word for word in dict.fromkeys(words) if word != "."]
 
 
 def _is_in_reach(text: str) -> bool:

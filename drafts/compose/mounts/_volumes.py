@@ -22,7 +22,7 @@ class Volumes:
         services = reader.project.services.values()
         self._host_names = {
             name.lower() for service in services for name in (service.name, *service.settings.get("aliases", ()))
-        }
+        } | reader.project.inactive
         self._kept: dict[tuple[str, str], str] = {}  # the names of volumes, by service and mount point
         self._by_place: dict[str, str] = {}  # the same, by where their folders are on this computer
         self._claims: dict[str, str] = {}  # what each name in lower case was made from
@@ -122,14 +122,20 @@ class Volumes:
 
     def _list_kept_inside(self, service: Service, target: str) -> dict[str, str]:
         """Return the volumes that a running mount has inside. On this computer, their folders may lie elsewhere."""
-        outer = service.volumes[target]
-        return {
+        project = self._reader.project
+        deployed = self._reader.deployed
+        inside = {
             path: name
-            for path, name in self._reader.deployed.mounts.get(service.name, {}).items()
-            if name in self._reader.project.volumes
-            and _lies_in(path, target)
-            and is_named_inside(name, outer, posixpath.relpath(path, target))
+            for path, name in deployed.mounts.get(service.name, {}).items()
+            if _lies_in(path, target)
+            and is_named_inside(name, service.volumes[target], posixpath.relpath(path, target))
         }
+        inactive = [mounts for other, mounts in deployed.mounts.items() if other.lower() in project.inactive]
+        for name in inside.values():
+            if any(name in mounts.values() for mounts in inactive):
+                gets_files = name in deployed.filled_volumes
+                project.volumes.setdefault(name, Volume(name, name, service.part, gets_files=gets_files))
+        return {path: name for path, name in inside.items() if name in project.volumes}
 
     def _mount_inside(self, service: Service, target: str, volumes: dict[str, str]) -> None:
         """Add some volumes below a mount point, unless the service has something else there.

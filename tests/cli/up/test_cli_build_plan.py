@@ -82,7 +82,7 @@ def test_a_key_in_a_copied_folder_reaches_the_node_only_if_it_is_mounted_by_name
 
 def test_all_that_goes_into_an_image_makes_a_new_one(shop):
     page = shop.folder / "index.html"
-    offer = {"kinds": ["container", "network"], "images": ["docker"], "features": ["options", "filled"]}
+    offer = {"kinds": ["container", "network"], "images": ["docker"], "features": ["options", "filled", "restarts"]}
     changes = [
         lambda: page.write_text("hullo"),
         lambda: page.chmod(0o755),

@@ -55,7 +55,7 @@ def test_the_registry_says_where_a_new_image_keeps_its_data(shop, monkeypatch):
     offer = {
         "kinds": ["container", "volume", "network"],
         "images": ["docker"],
-        "features": ["options", "change", "filled"],
+        "features": ["options", "change", "filled", "restarts"],
     }
     shop.manager.nodes_offer(node_id=NODE.node_id, architecture="amd64", registries=["127.0.0.1"], **offer)
     with ThreadingHTTPServer(("127.0.0.1", 0), Registry) as server:

@@ -71,7 +71,7 @@ def test_after_a_failed_change_of_a_path_the_earlier_file_still_finds_its_app(sh
 
 
 def offer_shares(shop, *shares, **more):
-    features = [*FEATURES, "folders", "mirrors"]
+    features = [*FEATURES, "folders", "mirrors", "restarts"]
     offer = {"kinds": ["container", "volume", "network"], "images": ["docker"], "features": features}
     shop.manager.nodes_offer(node_id=NODE.node_id, owner_id=TIDS["alice"], shares=list(shares), **offer, **more)
 

@@ -142,6 +142,17 @@ def test_a_container_does_not_start_after_a_job_that_failed(here, order, contain
     assert (here.status(reservation)["2"] != "ok", here.output(reservation, 2)) == (True, "")
 
 
+def test_code_0_ends_a_service_with_unless_done_and_one_that_fails_holds_back_no_optional_dependent(
+    here, order, container
+):
+    failing = container(f"{COUNT}; exit 2", options={"name": "check", "restart": "on-failure", "max_restarts": 1})
+    needs = {"depends_on": {"check": "service_completed_successfully"}, "optional": ["check"]}
+    reservation = order(containers=[failing, container(COUNT, options={"restart": "unless-done", **needs})])
+    until(lambda: here.status(reservation)["2"] == "ok" and here.report(reservation, 2).get("done"), "its end")
+    until(lambda: "has failed 2 times, so it is not restarted" in here.messages(reservation)["1"], "the last failure")
+    assert [here.output(reservation, number).split()[-1] for number in (1, 2)] == ["2", "1"]
+
+
 @pytest.mark.long
 def test_a_job_runs_until_it_is_done_or_has_failed_and_not_again_after_a_reboot(here, order, container):
     """A service beside it starts again, also after code 0."""

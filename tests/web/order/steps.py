@@ -29,7 +29,7 @@ volumes: {uploads: {}, songs: {}}
 """
 PASSWORD = "hunter2-and-more"  # noqa: S105
 FILE = {"customer": "alice.3bot", "compose": "yes", "file": CHOIR, "variable.DB_PASSWORD": PASSWORD, "connect": ""}
-FEATURES = ["options", "networks", "change"]
+FEATURES = ["options", "networks", "change", "restarts"]
 
 
 def hidden(response):

@@ -1,0 +1,47 @@
+"""What `up` does about programs that end: it runs servers again, and lets earlier containers keep their policies."""
+
+from ..rules.hosting._build_record import BuildRecord
+from ._plan import Plan
+from .compose import Project
+from .finishing._secret_digests import Entry
+from .inputs._types import Fields
+from .revisions._base import RevisionBase
+from .revisions._endings import list_looping
+
+_RUN_STATE = ("stopped", "rerun")
+
+
+def is_same_container(new: Entry, old: Entry) -> bool:
+    """Return whether two versions differ at most in whether they run, so that the node keeps the files of one."""
+    run_state = dict.fromkeys(_RUN_STATE)
+    return Entry(new.fields, new.options | run_state).orders() == Entry(old.fields, old.options | run_state).orders()
+
+
+def keep_earlier_policies(made: Plan, present: RevisionBase, project: Project) -> None:
+    """Leave a container of version 0.22 as it is, if it lacks only what that version did not read, and does not mind.
+
+    It gets that with its next change, or as soon as it is run again and again, fails, or waits for a failed service.
+    """
+    listed = {options["workload_id"]: options for options in made.data["options"]}
+    failed = present.list_retried()
+    suffering = list_looping(present.reply) | failed
+    failed_names = {service.name for service in present.current.services.values() if service.id in failed}
+    blocked = {status.name for status in present.reply.status.workloads if status.status == "pending"}
+    for container in made.spec.select("containers"):
+        fields = container.get_fields(made.data)
+        number = fields["workload_id"]
+        options = listed[number]
+        name = options.get("name", "")
+        is_blocked = name in blocked and not failed_names.isdisjoint(options.get("optional", ()))
+        if project.is_selected(name) and (number in suffering or is_blocked):
+            continue
+        as_before = _drop_policies(options)
+        versions = [old for old in present.versions_of(number) if not BuildRecord.read(old.digests).has_policies]
+        if any(is_same_container(Entry(fields, as_before), old) for old in versions):
+            options.clear()
+            options.update(as_before)
+
+
+def _drop_policies(options: Fields) -> Fields:
+    dropped = ("max_restarts", "optional", *(["restart"] if options.get("restart") == "unless-done" else []))
+    return {name: value for name, value in options.items() if name not in dropped}
