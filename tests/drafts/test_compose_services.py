@@ -6,6 +6,7 @@ import pytest
 from support.composing import one, problems_of, project_of, service_with
 
 from workloadmanager.drafts import Choices, is_compose, read_compose, reservation_name
+from workloadmanager.drafts.compose._spec import read_project_spec
 from workloadmanager.errors import InputError, Problem
 
 APP = """\
@@ -38,18 +39,16 @@ volumes:
 
 def test_a_project_gives_the_data_and_the_options_of_a_reservation():
     project = project_of(APP, environ={"PASSWORD": "pa$$word", "UNNAMED": "x"})
-    with pytest.deprecated_call():
-        data = project.data()
-    with pytest.deprecated_call():
-        options = project.options()
+    spec = read_project_spec(project)
+    options = {(each.kind, each.index): each.options for each in spec.workloads}
     assert list(options) == [("containers", 0), ("containers", 1), ("volumes", 0)]
-    web, db = data["containers"]
+    web, db = (each.fields | {"secret_environment": each.secrets} for each in spec.select("containers"))
     assert (project.name, project.shell_variables) == ("choirsite", ["PASSWORD"])
     assert (web["flist"], web["secret_environment"]) == ("docker://docker.io/library/nginx:1.27", {"TZ": "Europe/Oslo"})
     assert (db["environment"], db["secret_environment"]) == ({"EMPTY": ""}, {"POSTGRES_PASSWORD": "pa$$word"})
     assert (web["capacity"], db["capacity"]) == ({"cpu": 1, "memory": 1024}, {"cpu": 2, "memory": 512})
     assert db["volumes"] == [{"volume_id": "rows", "mountpoint": "/var/lib/postgresql/data"}]
-    assert data["volumes"] == [{"size": 5}]
+    assert [each.fields for each in spec.select("volumes")] == [{"size": 5}]
     assert [written.public for written in options.values()] == [
         {"name": "web", "depends_on": {"db": "service_healthy"}, "millicores": 250},
         {
