@@ -16,6 +16,7 @@ from ...common.words import DAY, HOUR
 from ...drafts import Spec, WorkloadSpec
 from ...errors import InputError, NotFound, Problem
 from ...models.documents import Container, Kubernetes, SigningRequest, Volume, Zdb
+from ...rules.hosting._signed_text import read_renews_from_balance
 from ...rules.money._due import is_private
 from ...schema import to_dict
 from ..page._labels import as_typed, noun_of, option_lines
@@ -86,6 +87,8 @@ class Earlier:
         fields = {"again": reservation.id, "time": max(round(seconds / length), 1), "unit": unit}
         if any(map(is_private, self._page.cases([self.id]))):
             fields["time"] = ""  # its many years would have to be paid for at another place
+        if read_renews_from_balance(reservation.json):
+            fields["time"] = ""
         fields |= {"name": self.name, "customer": context.name_of(reservation.customer_tid)}
         try:
             return fields | {"farm": context.directory.get_node(next(iter(self._nodes()), "")).farm_id}
