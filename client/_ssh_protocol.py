@@ -76,6 +76,7 @@ class Export(_Request, frozen=True):
     path: bytes
     pause: bool = False
     only: tuple[bytes, ...] | None = None  # the names of some of its entries; with none, this only tests the folder
+    with_logs: bool = False  # if its one entry is a database, the logs follow, and the container is paused meanwhile
 
 
 class Import(_Request, frozen=True):

@@ -1,5 +1,6 @@
 """Unpacks files from a node on this computer. It follows no symlink, as an earlier copy can have brought any."""
 
+import filecmp
 import os
 import stat
 import subprocess
@@ -9,6 +10,8 @@ from pathlib import Path
 from tempfile import TemporaryFile, mkdtemp
 
 from ...errors import Conflict, PermissionDenied, Unavailable, printable
+from ...rules.hosting._data_layout import LOG_SUFFIXES, SIDE_SUFFIXES
+from ._database_logs import is_database_file, list_logs
 
 Export = Callable[[Callable[[bytes], object]], object]
 """Hands the chunks of an archive to a function."""
@@ -23,7 +26,10 @@ _KINDS = {
 
 
 def receive_files(export: Export, name: str, target: Path, *, keeps_owners: bool) -> None:
-    """Put the member ``name`` of an archive at a path, and merge folders. Nothing changes until all is checked."""
+    """Put the member ``name`` of an archive at a path, and merge folders. Nothing changes until all is checked.
+
+    A database comes with the logs that the archive has beside it, and those of an earlier one are deleted.
+    """
     with _naming(target):
         home = target if target.is_dir() and not target.is_symlink() else target.parent
         staging = Path(mkdtemp(prefix=".workloadmanager-", dir=home)).absolute()
@@ -31,7 +37,15 @@ def receive_files(export: Export, name: str, target: Path, *, keeps_owners: bool
         unpacked = staging / "files"
         unpacked.mkdir()
         _unpack(export, unpacked, keeps_owners=keeps_owners)
-        for new, place in _plan_moves(unpacked / name, target):
+        source = unpacked / name
+        _refuse_lone_log(source, target)
+        moves = _plan_moves(source, target)
+        for suffix, log in list_logs(source).items():
+            moves += _plan_moves(log, Path(f"{target}{suffix}"))
+        for log in _list_earlier_logs(moves):
+            with _naming(log):
+                log.unlink()
+        for new, place in moves:
             with _naming(place):
                 _move(new, place)
     finally:
@@ -81,6 +95,23 @@ def _plan_moves(source: Path, target: Path) -> list[tuple[Path, Path]]:
             else:
                 raise PermissionDenied(f"you cannot write to {printable(str(place.parent))}, so nothing is copied")
     return moves
+
+
+def _refuse_lone_log(source: Path, target: Path) -> None:
+    """Refuse a log for a database that is here already, unless that has brought this very log along."""
+    for suffix in LOG_SUFFIXES:
+        database = Path(str(target).removesuffix(suffix))
+        if target.name.endswith(suffix) and source.is_file() and is_database_file(database):
+            if target.is_file() and filecmp.cmp(source, target, shallow=False):
+                return
+            risk = f"this log could damage {printable(str(database))}, so nothing is copied"
+            raise Conflict(f"{risk}; copy its database, which brings the log along")
+
+
+def _list_earlier_logs(moves: list[tuple[Path, Path]]) -> list[Path]:
+    """Return the logs that lie where databases arrive."""
+    logs = (Path(f"{place}{suffix}") for new, place in moves if is_database_file(new) for suffix in SIDE_SUFFIXES)
+    return [log for log in logs if log.is_file()]
 
 
 def _read_kind(path: Path) -> str:

@@ -9,6 +9,7 @@ from pathlib import Path, PurePosixPath
 from typing import IO, Any
 
 from ...errors import Conflict, Unavailable, WorkloadManagerError, printable
+from ._database_logs import list_logs, read_status, refuse_lone_logs
 
 TAR_END = bytes(2 * tarfile.BLOCKSIZE)
 _EARLIER_OWNER = "(earlier owner)"  # as in the unpacker of nodes, which takes owners by number and can import nothing
@@ -29,8 +30,12 @@ def pack_files(entries: Mapping[str, Path], *, keeps_owners: bool, with_content:
     """Yield an archive with some files and folders, by their names in it.
 
     Unless it ``keeps_owners``, each belongs to root, and asks a node for the owner of the entry that it replaces.
+    A database follows its logs, as a node puts those in place once it has the whole database.
     """
-    waiting = sorted(entries.items(), reverse=True)
+    refuse_lone_logs(entries)
+    logs = {name + suffix: log for name, path in entries.items() for suffix, log in list_logs(path).items()}
+    statuses = {name: read_status(path) for name, path in entries.items() if with_content}
+    waiting = sorted({**entries, **logs}.items(), key=lambda entry: (entry[0] not in logs, entry[0]), reverse=True)
     with tarfile.open(fileobj=io.BytesIO(), mode="w") as links:  # it only recognises hard links
         while waiting:
             name, path = waiting.pop()
@@ -45,12 +50,27 @@ def pack_files(entries: Mapping[str, Path], *, keeps_owners: bool, with_content:
                 if not with_content:
                     member.size = 0
                 with path.open("rb") if member.isfile() else nullcontext() as content:
-                    yield from _write_member(member, content)
+                    chunks = _write_member(member, content)
+                    yield from _require_unchanged(chunks, path, statuses[name]) if statuses.get(name) else chunks
                 if member.isdir():
                     waiting += [(f"{name}/{entry.name}", entry) for entry in sorted(path.iterdir(), reverse=True)]
             except OSError as error:
                 raise Unavailable(f"{printable(str(path))} cannot be read: {error.strerror}") from error
     yield TAR_END
+
+
+def _require_unchanged(chunks: Iterator[bytes], database: Path, status: object) -> Iterator[bytes]:
+    """Yield the member of a database. Its end is held back if it or its logs have changed, so it replaces nothing."""
+    last = b""
+    for chunk in chunks:
+        if len(chunk) < tarfile.BLOCKSIZE:  # the padding, or a short end
+            last += chunk
+        else:
+            yield from filter(None, [last])
+            last = chunk
+    if read_status(database) != status:
+        raise Conflict(f"{printable(str(database))} has changed while it was read; end the program that uses it")
+    yield last
 
 
 def _write_member(member: tarfile.TarInfo, content: IO[bytes] | None) -> Iterator[bytes]:

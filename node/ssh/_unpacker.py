@@ -29,7 +29,8 @@ _STAGING = Path(".workloadmanager-import")  # in the target folder, and in each 
 _NEW = _STAGING / "new"
 _RECORD = ".workloadmanager-files"  # `RECORD_FOLDER`, which an import neither fills nor deletes
 _EARLIER_OWNER = "(earlier owner)"  # the user name with which cp asks for the owner of what it replaces
-_LOG_SUFFIXES = ("-wal", "-shm", "-journal")  # SQLite plays these files over whichever database has their name
+_LOG_SUFFIXES = ("-wal", "-shm", "-journal", ".wal")  # these are played over whichever database has their name
+_DATABASE_HEAD = re.compile(rb"SQLite format 3\0|.{8}DUCK", re.DOTALL)
 _COPY_STAYS = "{} stays as it is, as it is a copied file of the service."
 _KINDS = {stat.S_IFREG: "file", stat.S_IFDIR: "folder", stat.S_IFLNK: "link"}
 _MAX_RECURSION = 10_000  # os and shutil call themselves for each nested folder
@@ -76,14 +77,30 @@ def _check_kinds(members: Members) -> Members:
 
 
 def _inherit_owners(members: Members) -> Members:
-    """Yield the members, each with the owner of the entry that it replaces if it asks for that."""
+    """Yield the members, each with the owner of the entry that it replaces if it asks for that.
+
+    A log gets the owner and the mode of the database that is there, so that its program can write to both.
+    """
     for member in members:
         if member.uname == _EARLIER_OWNER:
+            database = Path(_name_database(member.name))
+            is_log = member.isfile() and member.name.endswith(_LOG_SUFFIXES) and database.is_file()
             with suppress(FileNotFoundError):
-                earlier = os.lstat(member.name)
+                earlier = database.stat() if is_log else os.lstat(member.name)
                 member.uid = earlier.st_uid
                 member.gid = earlier.st_gid
+                member.mode = earlier.st_mode & 0o666 if is_log else member.mode
         yield member
+
+
+def _name_database(name: str) -> str:
+    """Return the name of the file that a log belongs to. Any other name stays as it is."""
+    return next((name.removesuffix(suffix) for suffix in _LOG_SUFFIXES if name.endswith(suffix)), name)
+
+
+def _is_database(path: Path) -> bool:
+    with path.open("rb") as file:
+        return bool(_DATABASE_HEAD.match(file.read(_CHUNK)))
 
 
 def _compare(members: Members) -> Members:
@@ -126,7 +143,7 @@ def _merge_members(mounts: set[Path], waiting: dict[str, Path], members: Members
     for number, member in enumerate(_skip_fixed_copies(members, mounts)):
         name = member.name
         is_log = name.endswith(_LOG_SUFFIXES)
-        is_replacing = not member.isdir() and Path(name.rpartition("-")[0] if is_log else name).is_file()
+        is_replacing = not member.isdir() and Path(_name_database(name)).is_file()
         logs = [name + suffix for suffix in _LOG_SUFFIXES] if is_replacing else []
         stale_logs = [log for log in logs if log in waiting or log not in own_logs]
         if is_log:
@@ -139,6 +156,8 @@ def _merge_members(mounts: set[Path], waiting: dict[str, Path], members: Members
             if Path(name) not in mounts:
                 _make_way(member)
             yield member
+            if member.isfile() and not is_replacing:
+                _remove_orphans(name, own_logs, mounts)
             continue
         staging.mkdir(parents=True, exist_ok=True)
         staged = staging / str(number)
@@ -153,6 +172,13 @@ def _merge_members(mounts: set[Path], waiting: dict[str, Path], members: Members
             _put(waiting.pop(log), Path(log), mounts)
     if not waiting:
         _discard(mounts)  # before the folder gets its time
+
+
+def _remove_orphans(name: str, own_logs: set[str], mounts: set[Path]) -> None:
+    """If a new file is a database, remove the logs that an earlier one of its name has left."""
+    orphans = [log for log in {name + suffix for suffix in _LOG_SUFFIXES} - own_logs if os.path.lexists(log)]
+    if orphans and _is_database(Path(name)):
+        _remove_logs(orphans, mounts)
 
 
 def _skip_fixed_copies(members: Members, mounts: set[Path]) -> Members:

@@ -96,6 +96,12 @@ def is_database(name: str, head: bytes) -> bool:
     return has_header or (has_database_name(name) and b"\0" in head)
 
 
+def may_have_logs(name: str, head: bytes) -> bool:
+    """Return whether the files with `LOG_SUFFIXES` beside a file belong to it. It can be encrypted, or empty."""
+    is_text = bool(head) and head.isascii()
+    return is_database(name, head) or (has_database_name(name) and not is_text)
+
+
 def has_database_name(name: str) -> bool:
     return name.lower().endswith((".db", ".sqlite", ".sqlite3"))
 

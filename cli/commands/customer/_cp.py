@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import os
 import posixpath
-import sys
-import tarfile
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
@@ -14,7 +12,7 @@ from typing import Annotated
 
 from typer import Argument, Option
 
-from ....errors import InputError, NotFound, WorkloadManagerError, printable
+from ....errors import Conflict, InputError, NotFound, printable
 from ..._command import NO_JSON, command
 from ..._files import STANDARD, open_input
 from ..._lazy import apps, client
@@ -22,7 +20,7 @@ from ..._session import Session
 from ...reservations._customer import OwnKey
 from ._connection import Live, open_connection, run_tool
 from ._services import select_service
-from ._streams import Archive, new_archive
+from ._streams import Archive, Write, new_archive
 from ._up_files import Name, Owner
 
 _PLACE = "SERVICE:PATH, a path on this computer, or - for tar on"
@@ -40,7 +38,10 @@ def copy_files(
     key: OwnKey = "",
     name: Name = "",
 ) -> None:
-    """FOLDER/. means the content of a folder. While files go into a service, its program is stopped."""
+    """FOLDER/. means the content of a folder. While files go into a service, its program is stopped.
+
+    A file of SQLite or DuckDB goes with its log. While one comes out of a service, that is paused.
+    """
     from_service, source = _split(source)
     to_service, target = _split(target)
     if bool(from_service) == bool(to_service) or not (source and target):
@@ -123,47 +124,35 @@ def _copy_out(connection: client.SshConnection, source: str, target: str, *, kee
     member = name
     if follows and name != ".":
         folder, member = _split_entry(_resolve(connection, source))
-    request = client.ssh_protocol.Export(os.fsencode(folder), only=(os.fsencode(member),))
+    export = partial(_export, connection, folder, member)
     if target == STANDARD:
         with new_archive(target) as write:
-            run_tool(connection, request, write)
-        _warn_of_logs(connection, posixpath.join(folder, member), None)
+            export(write)
         return
     path = Path(target)
     if path.is_dir():
         path = path.resolve() / name
     elif target.endswith("/") or not path.parent.is_dir():
         raise NotFound(f"there is no folder {printable(posixpath.dirname(target))} on this computer")
-    apps.receive_files(partial(run_tool, connection, request), member, path, keeps_owners=keeps_owners)
-    _warn_of_logs(connection, posixpath.join(folder, member), path)
+    apps.receive_files(export, member, path, keeps_owners=keeps_owners)
 
 
-def _warn_of_logs(connection: client.SshConnection, source: str, copy: Path | None) -> None:
-    """Warn of each log beside a copied database. Without a ``copy`` to look at, only its name tells what it is."""
-    from ....rules.hosting._data_layout import (  # slow to load
-        DATABASE_HEAD,
-        LOG_SUFFIXES,
-        has_database_name,
-        is_database,
-    )
-
-    has_logs = has_database_name(source)
-    if copy and copy.is_file():
-        with suppress(OSError), copy.open("rb") as file:
-            has_logs = is_database(source, file.read(DATABASE_HEAD))
-    for suffix in LOG_SUFFIXES if has_logs else ():
-        log = source + suffix
-        try:
-            member, _ = apps.fetch_file(connection, log)
-        except NotFound:
-            continue
-        except (WorkloadManagerError, tarfile.TarError):
-            _warn_of_missing_rows(f"the node has not said whether {printable(source)} has a log")
-            return
-        if member.size:
-            _warn_of_missing_rows(f"the log {printable(log)} is not copied")
+def _export(connection: client.SshConnection, folder: str, name: str, write: Write) -> None:
+    """Write an archive with one entry of a folder, and with its logs if it is a database."""
+    request = partial(client.ssh_protocol.Export, os.fsencode(folder), only=(os.fsencode(name),))
+    try:
+        run_tool(connection, request(with_logs=name != "."), write)
+    except client.ssh_protocol.NotUnderstood:
+        _refuse_logs(connection, posixpath.join(folder, name))
+        run_tool(connection, request(), write)
 
 
-def _warn_of_missing_rows(cause: str) -> None:
-    advice = "For all of them, stop the service, and copy both files."
-    sys.stderr.write(f"Warning: {cause}, so the copy may lack rows. {advice}\n")
+def _refuse_logs(connection: client.SshConnection, path: str) -> None:
+    """Refuse a file with a log, on a node that would leave that behind."""
+    from ....rules.hosting._data_layout import LOG_SUFFIXES  # slow to load
+
+    for suffix in LOG_SUFFIXES:
+        with suppress(NotFound):
+            if apps.fetch_file(connection, path + suffix)[0].size:
+                advice = "its farmer has to upgrade it, or you take the whole folder with workload export --pause"
+                raise Conflict(f"its node cannot copy {printable(path)} together with its log; {advice}")

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from ....errors import InputError
 from ....rules import MAX_FILES_BYTES
-from ....rules.hosting._data_layout import DATABASE_HEAD, SIDE_SUFFIXES, is_database, names_folder
+from ....rules.hosting._data_layout import DATABASE_HEAD, LOG_SUFFIXES, is_database, names_folder
 from ....schema import brief
 from .._folder import joined
 from .._image_keys import advise_on_code, copies_built_code, is_built_in
@@ -20,6 +20,8 @@ from .._reader import Reader
 from .._tree import Part
 from ._copies import CannotCopy, Copies
 from ._volumes import Volumes
+
+_LOG_HEAD = 8  # bytes; they are zeros in a journal that SQLite only keeps for later
 
 
 class Bind(NamedTuple):
@@ -147,10 +149,9 @@ class FilledVolumes:
         name = bind.name or ""
         if is_new:
             self._copies.add_mounted(bind.service, part, name, bind.target)
-            if any(self._read(name + suffix, 1) for suffix in SIDE_SUFFIXES):
-                self._reader.note(
-                    part, f"{brief(bind.written)} is sent without its log; end its program, or it lacks rows"
-                )
+            if any(any(self._read(name + suffix, _LOG_HEAD)[:_LOG_HEAD]) for suffix in LOG_SUFFIXES):
+                advice = "end its program, or empty that log: sqlite3 FILE 'pragma wal_checkpoint(truncate)'"
+                raise InputError(f"{brief(bind.written)} would lack the rows in its log; {advice}")
             return
         volume = self._volumes.find_present(bind.service, bind.target, bind.written)
         self._reader.note(part, f"{brief(bind.written)} stays the volume {volume}; only cp replaces its database")

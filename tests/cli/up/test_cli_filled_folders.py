@@ -222,7 +222,11 @@ def test_a_database_file_fills_a_new_volume_and_may_then_grow_on_her_computer(sh
     (shop.folder / "app.db").write_bytes(DATABASE)
     shop.write("rows", "app.db-wal")
     shop.write(service_with("volumes: ['./app.db:/app.db']"))
-    assert "./app.db is sent without its log" in shop.up().out
+    assert "./app.db would lack the rows in its log" in " ".join(shop.up(status=1).err.split())
+    shop.write("", "app.db-wal")
+    shop.up()
+    shop.write("rows", "app.db-wal")
+    shop.run("ps --key alice")
     assert list_placed(shop) == {"/app.db": {"/app.db": DATABASE}}
     assert "Nothing differs" in shop.up().out
 
