@@ -82,7 +82,7 @@ def back_up(context: Context, app: App) -> rules.Snapshot:
 def _warn_of_files_beside(app: ReservationWithStatus) -> Iterator[str]:
     names = {workload.workload_id: workload.name for workload in app.status.workloads}
     for result in app.reservation.results:
-        if files := rules.report_of(result).written_beside:
+        if files := rules.report_of(result).unsaved_beside:
             yield f"Warning: {describe_files_beside(names.get(result.workload_id) or result.workload_id, files)}."
 
 

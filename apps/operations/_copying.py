@@ -8,7 +8,9 @@ from typing import Self
 from ... import drafts, rules
 from ...common.words import DAY
 from ...drafts.backups._checks import describe_replaced, warn_of_empty_folders
+from ...drafts.backups._folders import KeptSizes, require_root_size
 from ...models.replies import ReservationWithStatus
+from ...rules.reservation._backups import KEPT_FEATURE
 from .._app import App, is_live, list_hosts, list_own_gwids
 from .._balance_checks import MAX_DAYS, count_covered_days
 from .._context import Context
@@ -18,6 +20,11 @@ from .._signing import sign_reservation
 from ..local._sources import make_sources, read_backup_choice
 from ._ordering import PlacementOptions, admit, make_order_plan, review_backups
 from ._renewing import get_agreed_end
+
+_WAYS_TO_FIT = (
+    "mount a volume there with up first, or choose another node. If the app no longer runs, "
+    "order it with such a volume with up --name --backup, and get its data with restore --from"
+)
 
 
 @dataclass(frozen=True)
@@ -48,6 +55,7 @@ class CopyOrder:
     copy: drafts.Copy
     restore: rules.Restore
     source: drafts.Repository
+    kept: KeptSizes  # the ``VOLUME`` folders of its snapshot
     replaced: App | None = None
     original_id: int  # the reservation that the snapshot was taken of; 0 if the server does not know it
     warnings: Sequence[str] = ()
@@ -104,7 +112,10 @@ class CopyOrder:
                 seconds = max(self.replaced.status.ends - now, seconds)
             if self.replaced.reservation.next_action in rules.OPEN:  # else its node may be the only one
                 avoided |= frozenset(list_hosts(self.replaced.reservation.data_reservation))
-        sources = make_sources(Path(), context.variables, replace(home.requirements, avoided=avoided))
+        features = home.requirements.features | ({KEPT_FEATURE} if self.kept else set())
+        sources = make_sources(
+            Path(), context.variables, replace(home.requirements, avoided=avoided, features=features)
+        )
         draft = drafts.App(manager, spec, "", now, sources, self.name, "")
         draft.find(context.customer.tid)
         container = self.copy.make_backup(backups, self.restore, self.source)
@@ -116,7 +127,8 @@ class CopyOrder:
         if store:
             drafts.check_apart(store, list_hosts(reservation.data_reservation)[0])
         version = drafts.Version.read(manager, reservation.json)
-        warnings = warn_of_empty_folders(manager, version, self.original_id, sources)
+        require_root_size(manager, version, self.kept, _WAYS_TO_FIT)
+        warnings = warn_of_empty_folders(manager, version, self.original_id, self.kept, sources)
         return replace(order, remarks=[*order.remarks, *warnings])
 
     def _list_own_names(self) -> list[str]:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from time import monotonic
 
 from ... import drafts, rules
+from ...drafts.backups._folders import ADD_VOLUME, estimate_kept, require_kept_feature, require_root_size
 from ...drafts.backups._moving import start_replaced
 from ...drafts.backups._sizes import Sizes, fit_sizes
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable
@@ -90,6 +91,7 @@ class _Move:
             copy=copy,
             restore=rules.Restore(snapshot_id, 1, source.url, preload=True),
             source=source,
+            kept=estimate_kept(self._read(old.id)),  # its first snapshot can be newer than ``old``
             replaced=as_app(old.reply),
             original_id=old.id,
             warnings=warnings,
@@ -145,6 +147,9 @@ class _Move:
             old = self._read_movable()
             copy, _ = self._make_copy(old)
             new = self._read(new_id)
+            kept = estimate_kept(old)
+            require_kept_feature(context.manager, new.current, kept, ADD_VOLUME)
+            require_root_size(context.manager, new.current, kept, "mount a volume there with up, and move again")
             change = drafts.align_copy(
                 context.manager, new, context.customer, copy, context.now, self._fetch_code(old, new)
             )

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from pathlib import PurePosixPath
 
 import msgspec
 
@@ -11,23 +10,17 @@ from ...errors import Conflict, NotFound, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
-from ...rules import (
-    VOLUMES_FOLDER,
-    ContainerReport,
-    WorkloadOptions,
-    options_in,
-    parse_gwid,
-    report_of,
-)
+from ...rules import ContainerReport, WorkloadOptions, options_in, parse_gwid, report_of
 from ...rules.hosting._build_record import BuildRecord
 from ...rules.hosting._data_copies import HOW_TO_KEEP, list_copied_folders, list_mounted_files, name_without
 from ...rules.hosting._uploads import CODE_VOLUME
+from ...rules.reservation._saved_folders import match_services
 from ...rules.validation._end_warnings import ends_too_early
-from ..finishing._images import ImageSettings
 from ..finishing._kept import has_copy, iter_boxes
 from ..finishing._sources import Sources
 from ..revisions._base import Version, read_present
 from ..revisions._entries import ContainerEntry
+from ._folders import KeptSizes, list_declared_folders, list_used_folders, list_volume_names, read_reports
 from ._repository import SESSION_TOKEN
 from ._store import BackupStore, find_store_of
 
@@ -40,11 +33,11 @@ def review_backups(manager: Manager, reservation: Reservation, version: Version,
     backup = version.backup_options.backup
     if container is None or backup is None:
         has_data = any(volume.name != CODE_VOLUME for volume in version.volumes.values())
-        return [NO_BACKUPS] if has_data else []
+        return [NO_BACKUPS] if has_data or list_used_folders(reservation, version) else []
     tid = reservation.customer_tid
-    folders = _list_folders(version)
+    folders = ", ".join([*list_volume_names(version), "the data folders of its images"])
     lines = [
-        f"Backups of {', '.join(folders) or 'its settings'} go to {backup.to}, every {duration(backup.every)}.",
+        f"Backups of {folders} go to {backup.to}, every {duration(backup.every)}.",
         f"They leave out {', '.join(_list_left_out(reservation, version))}.",
     ]
     if lacking := list_unreadable(version, manager.phonebook.get(tid).pubkey):
@@ -58,28 +51,6 @@ def review_backups(manager: Manager, reservation: Reservation, version: Version,
         check_apart(store, container.fields["node_id"])
         lines += _warn_of_store(manager, store, container.fields["node_id"], ends)
     return lines
-
-
-def compare_folders(target: Version, source: Version) -> list[str]:
-    """Return warnings about the volumes that only one of two apps has. Raise `Conflict` if they share none."""
-    mounted = [name for name in _list_folders(target) if name != CODE_VOLUME]
-    saved = [name for name in _list_folders(source) if name != CODE_VOLUME]
-    if target.backup and saved and set(mounted).isdisjoint(saved):
-        error = Conflict(f"the snapshot has the volumes {', '.join(saved)}, and this app has none with such a name")
-        error.add_note("Add such a volume with up, or restore the snapshot as a new app, with --name.")
-        raise error
-    only_in_app = [name for name in mounted if name not in saved]
-    only_in_snapshot = [name for name in saved if name not in mounted]
-    warnings = [f"Warning: the snapshot has no volume {name}, so that stays as it is." for name in only_in_app]
-    warnings += [f"Warning: this app has no volume {name}, so that is left out." for name in only_in_snapshot]
-    return warnings
-
-
-def _list_folders(version: Version) -> list[str]:
-    if version.backup is None:
-        return []
-    mounts = version.backup.fields["volumes"]
-    return [mount["mountpoint"].removeprefix(f"{VOLUMES_FOLDER}/") for mount in mounts]
 
 
 def check_apart(store: BackupStore, node_id: str) -> None:
@@ -100,8 +71,10 @@ def list_unreadable(version: Version, public_key: str) -> list[str]:
     return names
 
 
-def list_loose_folders(reservation: Reservation, version: Version, *, with_unused: bool = True) -> dict[str, str]:
-    """Return the paths whose data is on no volume, as its node has reported them, by service.
+def list_loose_folders(
+    reservation: Reservation, version: Version, *, with_unused: bool = True, kept: KeptSizes | None = None
+) -> dict[str, str]:
+    """Return the paths whose data is in no snapshot, or not in one with some ``kept`` folders, by service.
 
     A guard also needs the unused folders, as the program can write there when it ends.
     """
@@ -110,7 +83,8 @@ def list_loose_folders(reservation: Reservation, version: Version, *, with_unuse
         number = parse_gwid(result.workload_id).workload_id
         if service := version.services.get(number):
             report = report_of(result)
-            left_out = {mount["mountpoint"] for mount in service.fields["volumes"]}
+            saved = report.saved_folders if kept is None else kept.get(service.name or str(number), ())
+            left_out = {*saved, *(mount["mountpoint"] for mount in service.fields["volumes"])}
             left_out.update(() if with_unused else report.unused_folders)
             if folders := [folder for folder in report.own_data if folder not in left_out]:
                 folders_by_service[service.name or result.workload_id] = _name_folders(service, folders, report)
@@ -133,8 +107,10 @@ def list_code_folders(version: Version) -> dict[str, str]:
     return folders_by_service
 
 
-def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sources: Sources) -> list[str]:
-    """Return a warning for each service of a copy whose image keeps data in a folder that no snapshot has.
+def warn_of_empty_folders(
+    manager: Manager, copy: Version, original_id: int, kept: KeptSizes, sources: Sources
+) -> list[str]:
+    """Return a warning for each service of a copy that has data outside the volumes and the ``kept`` folders.
 
     The node of the original has reported these folders. For an app that is gone, only the registry knows them.
     """
@@ -142,19 +118,18 @@ def warn_of_empty_folders(manager: Manager, copy: Version, original_id: int, sou
     reports = {}
     if original_id:
         original = read_present(manager, original_id, None)
-        folders_by_service = list_loose_folders(original.reply.reservation, original.current, with_unused=False)
-        results = original.reply.reservation.results
-        reports = {parse_gwid(result.workload_id).workload_id: report_of(result) for result in results}
-    images = ImageSettings(manager, sources.logins, asks=sources.asks_registries)
+        reservation = original.reply.reservation
+        folders_by_service = list_loose_folders(reservation, original.current, with_unused=False, kept=kept)
+        reports = read_reports(reservation, original.current)
+    declared = list_declared_folders(manager, copy, sources)
+    saved = {now: kept[then] for then, now in match_services(kept, declared, is_same_app=False).items()}
     for container in copy.services.values():
-        mountpoints = [mount["mountpoint"] for mount in container.fields["volumes"]]
-        declared = map(PurePosixPath, sorted(images.find_folders(container.fields) or ()))
-        folders = [str(folder) for folder in declared if not any(map(folder.is_relative_to, mountpoints))]
-        report = reports.get(container.id, ContainerReport())
-        if folders := [folder for folder in folders if folder not in report.unused_folders]:
-            folders_by_service[container.name or f"container {container.id}"] = _name_folders(
-                container, folders, report
-            )
+        name = container.name or str(container.id)
+        report = reports.get(name, ContainerReport())
+        left_out = {*saved.get(name, ()), *report.unused_folders}
+        if folders := [folder for folder in declared.get(name, ()) if folder not in left_out]:
+            label = container.name or f"container {container.id}"
+            folders_by_service[label] = _name_folders(container, folders, report)
     warnings = [
         f"Warning: the data of {service} in {folders} is on no volume and in no snapshot, so it starts empty."
         for service, folders in folders_by_service.items()
@@ -186,7 +161,7 @@ def describe_replaced(old: ReservationWithStatus) -> list[str]:
 
 
 def _list_left_out(reservation: Reservation, version: Version) -> Iterator[str]:
-    yield "all files outside its volumes"
+    yield "all other files"
     for service, folders in list_loose_folders(reservation, version, with_unused=False).items():
         yield f"the data of {service} in {folders}"
     if version.data["zdbs"]:

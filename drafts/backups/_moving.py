@@ -21,6 +21,7 @@ from ..revisions._propose import Change, label_of, propose
 from ._checks import list_code_folders, list_loose_folders
 from ._container import add_to_revision, carry_over
 from ._copy import Copy, find_missing_folders, renumber
+from ._folders import read_reports
 from ._repository import Repository
 from ._revisions import retry_services, write_restore
 from ._sizes import Sizes, grow_volumes
@@ -52,11 +53,19 @@ def check_movable(old: RevisionBase, agreed: Collection[str]) -> None:
         labels = [label_of(old, workload_id) for workload_id in sorted(failed_ids)]
         message = f"{', '.join(labels)} does not run as it is signed; roll back, correct or stop that first"
         raise Conflict(message, next_step=f"ps {old.label.selection}")
-    names = {name.strip().lower() for name in agreed}
+    _refuse_loose_data(old, {name.strip().lower() for name in agreed})
+
+
+def _refuse_loose_data(old: RevisionBase, names: Collection[str]) -> None:
+    """Refuse an app with data that no snapshot has, unless ``names`` has its service."""
     for service, folders in list_loose_folders(old.reply.reservation, old.current).items():
         if service.lower() not in names:
             advice = f"mount a volume there with up, or give {HIDE_DATA} {service}"
-            raise Conflict(f"the data of {service} in {folders} is on no volume, and would stay behind; {advice}")
+            error = Conflict(f"the data of {service} in {folders} is on no volume, and would stay behind; {advice}")
+            reports = read_reports(old.reply.reservation, old.current).values()
+            if any(report.image_volumes and not report.saves_folders for report in reports):
+                error.add_note("The data folders of images move, too, once its farmer has upgraded the node.")
+            raise error
     for service, folders in list_code_folders(old.current).items():
         if service.lower() not in names:
             advice = f"if that is data, save it with workload export; then give {HIDE_DATA} {service}"

@@ -19,10 +19,11 @@ from ..inputs._types import RevisionFields
 from ..revisions._base import Customer, RevisionBase, Version, is_signed_by
 from ..revisions._data import add_data_plan
 from ..revisions._edits import copy_current, seal_for
-from ..revisions._propose import DELETE_DATA, Change, propose
+from ..revisions._propose import DELETE_DATA, Change, json_of, propose
 from ..revisions._rollback import add_rollback_data_plan, has_changed_since, roll_back_data
-from ._checks import compare_folders, review_backups
+from ._checks import review_backups
 from ._container import Backups, add_to_revision, carry_over, write_login
+from ._folders import ADD_VOLUME, Saved, list_used_folders, require_kept_feature, review_restore
 from ._originals import read_as_it_ran
 from ._repository import Repository
 from ._sizes import grow_volumes
@@ -72,6 +73,9 @@ def write_backups(
         if container:
             container = backups.apply(container, sealer.seal)
         elif backups.repository:
+            version = Version.read(manager, json_of(data))
+            folders = list_used_folders(present.reply.reservation, version)
+            require_kept_feature(manager, version, folders, ADD_VOLUME)
             container = backups.apply(None, sealer.seal)
             volume_ids = {f"-{volume['workload_id']}" for volume in data["volumes"]}
             mounts = _find_earlier_mounts(manager, present, customer)
@@ -162,11 +166,12 @@ def restore_in_place(
     source: Repository | None = None,
     data_only: bool = False,
     discard_present: bool = False,
+    other_app: Version | None = None,
 ) -> Change:
     """Build the revision that restores a snapshot, with the images, sizes and secrets that the containers had then.
 
     ``source`` opens its repository, if that is not the present one. The containers stay as they are with ``data_only``,
-    and for the snapshot of another reservation. With ``discard_present``, the node takes no snapshot first.
+    and for the snapshot of an ``other_app``. With ``discard_present``, the node takes no snapshot first.
     """
     status = present.reply.status
     if status.backup.preloading:
@@ -179,15 +184,14 @@ def restore_in_place(
     is_foreign = source is not None and all(point.url != source.url for point in list_own_points(present.reply))
     data = copy_current(present)
     remarks = list[str]()
-    rolls_back = not (data_only or is_foreign) and has_changed_since(manager, present, snapshot.revision)
+    rolls_back = not (data_only or is_foreign or other_app) and has_changed_since(manager, present, snapshot.revision)
     if rolls_back:
         data, remarks = _roll_back(manager, present, customer, snapshot, now)
-    elif data_only and not is_foreign and snapshot.revision:
-        with suppress(NotFound):  # the server does not keep all revisions
-            (saved,) = manager.reservation_revisions(reservation_id=present.id, number=snapshot.revision).revisions
-            remarks = compare_folders(present.current, Version.read(manager, saved.json))
-    if not rolls_back:
+    else:
         _retry_crashed_services(present, data)
+    version = other_app or (None if is_foreign else _find_version(manager, present, snapshot.revision))
+    saved = Saved(version, snapshot.kept, is_same_app=other_app is None)
+    remarks += review_restore(manager, present, saved, rolls_back=rolls_back)
     grow_volumes(data, present.current, snapshot.sizes)
     with _advising_data_only(present, snapshot):
         change = propose(manager, present, write_restore(manager, present, customer, data, restore, source), (), now)
@@ -196,6 +200,14 @@ def restore_in_place(
     else:
         change = add_data_plan(manager, change, lambda _container: None, is_from_file=False)
     return replace(change, remarks=[*change.remarks, *remarks])
+
+
+def _find_version(manager: Manager, present: RevisionBase, number: int) -> Version | None:
+    if number:
+        with suppress(NotFound):  # the server does not keep all revisions
+            (revision,) = manager.reservation_revisions(reservation_id=present.id, number=number).revisions
+            return Version.read(manager, revision.json)
+    return None
 
 
 def _roll_back(
@@ -247,7 +259,6 @@ def restore_from(
     is_current_repository = is_own and backup is not None and backup.to == point.url
     remarks = []
     if not is_own:
-        remarks += compare_folders(present.current, source.original.version)
         remarks.append("Its images and settings stay as they are. If the data needs others, deploy those with up.")
     change = restore_in_place(
         source.manager,
@@ -256,8 +267,9 @@ def restore_from(
         point.snapshot,
         now,
         source=None if is_current_repository else source.repository,
-        data_only=data_only or not is_own,
+        data_only=data_only,
         discard_present=discard_present,
+        other_app=None if is_own else source.original.version,
     )
     return replace(change, remarks=[*change.remarks, *remarks, *source.describe(now)])
 

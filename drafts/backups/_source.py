@@ -88,7 +88,8 @@ class RestoreSource:
 
     def _add_sizes(self) -> None:
         """Complete a snapshot that only its repository has listed."""
-        self.point = self.point._replace(snapshot=with_fields(self.point.snapshot, sizes=self._manifest.sizes))
+        snapshot = with_fields(self.point.snapshot, sizes=self._manifest.sizes, kept=self._manifest.kept)
+        self.point = self.point._replace(snapshot=snapshot)
 
     @cached_property
     def repository(self) -> Repository:

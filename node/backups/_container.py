@@ -2,6 +2,7 @@
 
 import os
 import secrets
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
@@ -9,7 +10,7 @@ from pathlib import Path, PurePosixPath
 import msgspec
 
 from ...common.private_files import replace_private_file
-from ...rules import MANIFEST_PATH, Manifest, WorkloadOptions, unseal_options
+from ...rules import MANIFEST_PATH, VOLUMES_FOLDER, Manifest, WorkloadOptions, unseal_options
 from ..containers._commands import end_program, remove_container
 from ..containers._idle import PAUSE
 from ..containers._images import image_name
@@ -35,10 +36,28 @@ class BackupContainer:
         mounts = task.workload.spec["volumes"]
         self.volume_ids: dict[str, str] = {PurePosixPath(each["mountpoint"]).name: each["volume_id"] for each in mounts}
         self.disks: dict[str, Path] = {}  # the volumes by the names of their folders, once it has started
+        self.kept: Mapping[str, Path] = {}  # likewise, the kept folders that it has
+        self._inodes: dict[str, tuple[int, int]] = {}  # of those
         self.scratch = Scratch(task.workload)
         self._shared = task.workload.folder / "app"  # read-only in the container
 
-    def start(self) -> None:
+    @property
+    def folders(self) -> dict[str, Path]:
+        """All that it has in `VOLUMES_FOLDER`, by name."""
+        return {**self.disks, **self.kept}
+
+    def has_mounted(self, kept: Mapping[str, Path]) -> bool:
+        """Return whether it has exactly these kept folders, and none has been replaced since."""
+        with suppress(FileNotFoundError):
+            return _identify(kept) == self._inodes
+        return False
+
+    def mount_kept(self, kept: Mapping[str, Path]) -> None:
+        """Start it anew, unless it has these kept folders."""
+        if not self.has_mounted(kept):
+            self.start(kept)
+
+    def start(self, kept: Mapping[str, Path] | None = None) -> None:
         """Create and start it anew, which ends whatever an earlier agent has left running in it."""
         lifecycle = self.lifecycle
         task = self.task
@@ -52,7 +71,9 @@ class BackupContainer:
         mounts = workload.spec["volumes"]
         self.disks = {name: volumes[gwid] for name, gwid in self.volume_ids.items()}
         disk = workload.root_disk
-        folders = self._make_folders()
+        self.kept = kept or {}
+        inodes = _identify(self.kept)
+        folders = self._make_folders() | {f"{VOLUMES_FOLDER}/{name}": path for name, path in self.kept.items()}
         mounts = [*mounts, *({"volume_id": path, "mountpoint": path} for path in folders)]
         bare = {"entrypoint": "", "environment": {}, "secret_environment": {}, "volumes": mounts}
         idle = replace(workload, spec=workload.spec | bare)
@@ -77,6 +98,7 @@ class BackupContainer:
         workload.save_record(record)
         _scatter_process_ids(state.pid)
         containers.start(workload)
+        self._inodes = inodes
         task.pid = state.pid
         task.stop_signal = state.stop_signal
         task.result_data = {**report_of(workload, record), **addresses}
@@ -90,6 +112,7 @@ class BackupContainer:
         end_program(state)
         remove_container(podman, workload.name, state, is_replaced=True)
         self.scratch.release()
+        self._inodes = {}
         self.task.result_data = report_of(workload, workload.load_record() or Record())
 
     def write_manifest(self, manifest: Manifest) -> None:
@@ -119,6 +142,11 @@ class BackupContainer:
     def _hand_over(self, path: Path) -> None:
         owner = self.task.workload.uid_base
         os.chown(path, owner, owner, follow_symlinks=False)
+
+
+def _identify(folders: Mapping[str, Path]) -> dict[str, tuple[int, int]]:
+    statuses = {name: folder.stat() for name, folder in folders.items()}
+    return {name: (status.st_dev, status.st_ino) for name, status in statuses.items()}
 
 
 def _scatter_process_ids(pid: int) -> None:

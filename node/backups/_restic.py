@@ -195,6 +195,11 @@ def _has_ended(process: subprocess.Popen[bytes], seconds: float) -> bool:
     return process.returncode is not None
 
 
+def escape_pattern(path: str) -> str:
+    """Return the pattern for ``--include`` and ``--exclude`` that matches only one path."""
+    return re.sub(r"([\\*?\[])", r"\\\1", path)
+
+
 def read_messages(output: bytes, kind: type[T]) -> list[T]:
     """Return the lines of restic's output that are JSON of some type."""
     messages = []

@@ -16,15 +16,16 @@ from ._app import App, Update
 from ._apps import Apps
 from ._container import BackupContainer
 from ._failures import Interrupted, describe_error, is_damage
+from ._kept import find_kept
 from ._pausing import await_users
 from ._repair import CHECK_FAILED, reindex, survey
 from ._repository import ensure_repository, maintain, open_repository, update_list
 from ._restic import Restic
-from ._restoring import Restoring
 from ._schedule import MAX_UNPAID, Backoff, Schedule
 from ._snapshots import Snapshots, check_unchanged
 from ._state import History, read_access
 from ._updates import begin_update, skip_snapshot
+from .restoring._restoring import Restoring
 
 _CLOCK_INTERVAL = 2.0  # seconds between two looks at the clock
 _UPDATE_PATIENCE = 60.0  # seconds for which a repository that falls silent can hold up an update
@@ -176,6 +177,7 @@ class _Service:
         settled = rest[0] if rest else app.settled
         try:
             with self._running():
+                self._mount_kept()
                 ensure_repository(app, self._restic)
                 snapshot = self._take_at_rest(tasks) if rest else self._take_running()
         except _FAILURES as error:
@@ -203,6 +205,7 @@ class _Service:
         """Take the snapshot that an update waits for. If that fails, its customer is told."""
         app = self._app
         try:
+            self._mount_kept()
             open_repository(app, self._restic)  # unlike a backup, this fails within seconds
             snapshot = self._take_before(update)
         except PodmanHangs:
@@ -217,6 +220,9 @@ class _Service:
             skip_snapshot(app, update, describe_error(error))
         else:
             begin_update(app, update, snapshot)
+
+    def _mount_kept(self) -> None:
+        self._container.mount_kept(find_kept(self._app, self._container.lifecycle.root_size))
 
     def _take_before(self, update: Update) -> Snapshot:
         app = self._app

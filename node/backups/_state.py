@@ -41,12 +41,22 @@ class History(msgspec.Struct, frozen=True, omit_defaults=True):
         return [snapshot for snapshot in self.snapshots if not snapshot.id.startswith(broken)]
 
 
+class Kept(msgspec.Struct, frozen=True):
+    """A ``VOLUME`` folder on the disk of its container."""
+
+    gwid: str
+    service: str  # the name of that container, or else its number
+    path: str
+
+
 class Overwrite(msgspec.Struct, frozen=True):
     """A restore has begun to write, so the volumes are neither what they were nor what they should be."""
 
     volumes: Mapping[str, str]  # the global ids of those volumes, by their folders in a snapshot
     way_back: str  # the snapshot of what they had; empty for a new app, and if that was discarded
     access: Access  # to the repository of that snapshot
+    kept: Mapping[str, Kept] = {}  # the kept folders to which it writes, by their names in that snapshot
+    added: frozenset[str] = frozenset()  # those of them that did not exist before
 
 
 class BegunUpdate(msgspec.Struct, frozen=True):

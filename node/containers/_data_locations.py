@@ -13,12 +13,11 @@ import msgspec
 from ...common.private_files import replace_private_file
 from ...rules import Move, Place, list_moves, merge_layouts
 from ...rules.hosting._data_layout import locate
-from ..system._process import run
 from ..system._workload import LocalWorkload, Record
 from . import _volume_anonymous as anonymous
 from ._arguments import list_single_files, normal_path
 from ._volume_copy import NO_DATA, empty_folder, fingerprint, list_entries, publish, stage_copy
-from ._volume_populate import COPY_TIMEOUT, make_folder, open_folder
+from ._volume_populate import make_folder, open_folder
 
 _FILE = "homes.json"
 _MAX_COPIES = 64
@@ -55,10 +54,25 @@ def list_volumes_with_data(workload: LocalWorkload) -> set[str]:
     return {home for home in _load(workload).layout.values() if not Place(home, "/").is_kept}
 
 
+def read_layout(workload: LocalWorkload) -> dict[str, str]:
+    """Return the present homes of a container. Its kept folders need not exist."""
+    return _load(workload).layout
+
+
+def record_kept_folder(workload: LocalWorkload, path: str, *, exists: bool) -> None:
+    """Record that a restore has given a stopped container a kept folder, or has taken that back."""
+    state = _load(workload)
+    state.layout.pop(path, None)
+    if exists:
+        state.layout[path] = path
+    _save(workload, state)
+
+
 def is_half_moved(workload: LocalWorkload) -> bool:
-    """Return whether a volume has only a part of the data that a container moves there."""
-    place = _load(workload).unfinished
-    return place is not None and not place.is_kept
+    """Return whether a volume, or a kept folder in use, has only a part of the data that a container moves there."""
+    state = _load(workload)
+    place = state.unfinished
+    return place is not None and (not place.is_kept or place.home in state.layout)
 
 
 class Homes:
@@ -216,7 +230,7 @@ class Homes:
         for place in self._state.leftovers:
             self._empty(place)
             if place.home not in self._state.layout:
-                run("rm", "-rf", "--one-file-system", self.root_of(place), timeout=COPY_TIMEOUT)
+                anonymous.remove_folder(self._workload.folder / "disk", place.home)
                 self._state.of_image.pop(place.home, None)
         self._state.leftovers = []
         _save(self._workload, self._state)

@@ -214,6 +214,13 @@ class DatabaseLogs:
             with open_resting_logs(volume) as resting:
                 resting.drop_copies()
 
+    def shelter(self, users: Sequence[Task], volumes: Collection[str]) -> None:
+        """Collect the logs that a restore of kept folders and some ``volumes`` would part from their databases."""
+        for task in users:
+            for target, loan in load_loans(task.workload).items():
+                if loan.volume not in volumes and (loan.place.kind == "kept" or loan.place.home in volumes):
+                    self._collect(task, target, loan)
+
     def _find_resting_logs(self, workload: LocalWorkload, loan: Loan) -> AbstractContextManager[RestingLogs] | None:
         """Return what opens the place where some logs rest; None if that is a volume which is gone."""
         if loan.is_shared_file:

@@ -1,11 +1,22 @@
 """The disk of a workload: a file system of its own, or a folder in the pool. One that exists stays what it is."""
 
 import os
+import threading
 from contextlib import suppress
 from pathlib import Path
+from weakref import WeakValueDictionary
 
 from ._loop_disks import Fill, measure_fill, mount_file, remove_folder, unmount_below
 from ._pool import Pool
+
+_locks = WeakValueDictionary[Path, threading.RLock]()
+_LOCKS_LOCK = threading.Lock()
+
+
+def lock_disk(folder: Path) -> threading.RLock:
+    """Return the lock for mounting and deleting the disk of a workload. Its backup container mounts that, too."""
+    with _LOCKS_LOCK:
+        return _locks.setdefault(folder, threading.RLock())
 
 
 def find_pool(folder: Path) -> Pool:
@@ -20,6 +31,11 @@ def is_pooled(disk: Path) -> bool:
 
 def mount_disk(folder: Path, size: int, owner: int) -> Path:
     """Mount the disk of a workload, and return the mount point. Only the UID ``owner`` can enter ``folder``."""
+    with lock_disk(folder):
+        return _mount_disk(folder, size, owner)
+
+
+def _mount_disk(folder: Path, size: int, owner: int) -> Path:
     folder.mkdir(exist_ok=True)
     folder.chmod(0o700)
     os.chown(folder, owner, owner)
@@ -52,7 +68,8 @@ def measure_disk(disk: Path) -> Fill:
 
 def remove_workload_folder(folder: Path) -> None:
     """Delete the folder of a workload, with its disk. Idempotent."""
-    if is_pooled(folder / "disk"):
-        unmount_below(folder)
-        find_pool(folder).remove_folder(folder.name)
-    remove_folder(folder)
+    with lock_disk(folder):
+        if is_pooled(folder / "disk"):
+            unmount_below(folder)
+            find_pool(folder).remove_folder(folder.name)
+        remove_folder(folder)

@@ -148,13 +148,18 @@ class Pool:
         return self._count(names, "--inodes")
 
     def _count(self, names: Collection[str], unit: str) -> dict[str, int]:
-        """Run ``du``, and ignore its status: it fails if a file vanishes meanwhile. It keeps no bind mount busy."""
-        amounts = dict.fromkeys(names, 0)
-        if not names:
-            return amounts
-        with spawn(["du", "--summarize", "--one-file-system", "--null", unit, *map(self._locate, names)]) as process:
-            output, _ = process.communicate()
-        for line in filter(None, os.fsdecode(output).split("\0")):
-            amount, _, path = line.partition("\t")
-            amounts[Path(path).name] = int(amount)
+        """Count in the pool itself, which keeps no bind mount busy."""
+        return {folder.name: amount for folder, amount in count_usage(list(map(self._locate, names)), unit).items()}
+
+
+def count_usage(folders: Collection[Path], unit: str) -> dict[Path, int]:
+    """Run ``du`` with the flag for a unit, and ignore its status: it fails if a file vanishes meanwhile."""
+    amounts = dict.fromkeys(folders, 0)
+    if not folders:
         return amounts
+    with spawn(["du", "--summarize", "--one-file-system", "--null", unit, *folders]) as process:
+        output, _ = process.communicate()
+    for line in filter(None, os.fsdecode(output).split("\0")):
+        amount, _, path = line.partition("\t")
+        amounts[Path(path)] = int(amount)
+    return amounts

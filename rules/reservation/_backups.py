@@ -2,7 +2,8 @@
 
 See ``docs/backups.md``.
 
-An app with backups has one more container, with restic and the option ``backup``. It mounts all volumes of the app.
+An app with backups has one more container, with restic and the option ``backup``. It mounts all volumes of the app,
+and its node adds the kept folders: the ``VOLUME`` folders of images that have no volume.
 """
 
 import re
@@ -17,8 +18,11 @@ BACKUP_FEATURE = "backup"
 RECOVERY_FEATURE = "recovery"
 """The feature of a node that verifies what it restores, and knows ``keep_days`` and ``discard_present``."""
 
+KEPT_FEATURE = "kept_folders"
+"""The feature of a node whose snapshots and restores have the kept folders, too."""
+
 VOLUMES_FOLDER = "/volumes"
-"""Each volume is a folder in this one, in the backup container and in its snapshots."""
+"""Each volume and each kept folder is a folder in this one, in the backup container and in its snapshots."""
 
 MANIFEST_PATH = "/app/manifest.json"
 """Where each good snapshot has its `Manifest`."""
@@ -59,6 +63,7 @@ class Snapshot(msgspec.Struct, frozen=True, omit_defaults=True):
     sizes: dict[str, int] = {}  # the GiB for the volumes that have outgrown their sizes in a pool, by their folders
     before: int = 0  # the revision with new images that waited for it
     failed_update: int = 0  # the revision whose update had run on its data, and had not succeeded
+    kept: dict[str, dict[str, int]] = {}  # the MiB in each kept folder, by service and path
 
 
 class _Marked(Protocol):
@@ -129,6 +134,7 @@ class Manifest(msgspec.Struct, frozen=True):
     unstarted: tuple[int, ...] = ()  # the ids of the services in `json` that had never run
     running_revision: int = 0  # an earlier one, if the whole app still ran as that says
     sizes: dict[str, int] = {}  # as in `Snapshot`
+    kept: dict[str, dict[str, int]] = {}  # as in `Snapshot`
 
     @property
     def listed_revision(self) -> int:

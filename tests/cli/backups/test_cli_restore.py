@@ -11,6 +11,9 @@ from .conftest import DIGEST, FEATURES
 
 pytestmark = pytest.mark.sweep
 
+CURRENT = [*FEATURES, "kept_folders"]
+UPGRADE = "its farmer has to upgrade it"
+
 
 def test_an_app_comes_back_on_another_node_with_its_images_sizes_secrets_and_names(choir, monkeypatch):
     choir.switch_off(choir.north)
@@ -304,3 +307,82 @@ def test_neither_a_restore_nor_a_move_leaves_files_beside_the_code_behind_unaske
     assert "give --hide-data web" in grid.sign("move --node south", status=1)
     grid.sign("move --node south --hide-data web")
     assert "give --delete-data web:/app" in grid.sign("up --image web=shop:3", status=1)
+
+
+def flatten(text):
+    return " ".join(text.split())
+
+
+@pytest.fixture
+def keeper(grid):
+    """The app, whose database keeps 3 GiB in a folder without a volume, on the only upgraded node."""
+    grid.north.offer(CURRENT)
+    grid.north.loose["db"] = ["/pages"]
+    grid.north.kept = {"db": {"/pages": 3072}}
+    grid.sign("up --node north --backup vault")
+    grid.await_snapshot(2)
+    return grid
+
+
+def test_no_plan_says_that_a_saved_folder_is_left_out_and_a_move_needs_no_flag(keeper):
+    keeper.south.offer(CURRENT, root_size=4)
+    assert "/pages" not in keeper.ask("restore --node south --dry-run")
+    assert "/pages" not in keeper.ask("restore --dry-run")
+    assert "the data of db" not in keeper.ask("up --backup-every 2h --dry-run")
+    keeper.sign("move --node south")
+    assert keeper.has_all_rows(3)
+
+
+@pytest.mark.parametrize("line", ["move", "restore", "restore --name copy"])
+def test_a_node_that_would_leave_the_folder_out_or_has_no_room_for_it_gets_no_copy(keeper, line):
+    assert UPGRADE in flatten(keeper.sign(f"{line} --node south", 1))
+    keeper.south.offer(CURRENT, root_size=2)
+    refusal = flatten(keeper.sign(f"{line} --node south", 1))
+    assert "the data of db in /pages needs 3.0 GiB, and node south has 2 GiB" in refusal
+    assert len(keeper.manager.reservation_list().reservations) == 2
+
+
+def test_a_restore_in_place_needs_a_node_that_takes_the_folder_and_room_for_it(keeper):
+    keeper.north.offer(FEATURES)
+    assert UPGRADE in flatten(keeper.sign("restore", 1))
+    keeper.north.offer(CURRENT, root_size=2)
+    assert "mount a volume there with up" in flatten(keeper.sign("restore", 1))
+    first = keeper.await_snapshot(2).snapshot_id
+    keeper.north.loose["db"] = []
+    keeper.north.kept = {}
+    keeper.edit("[rows:/rows]", "[rows:/rows, pages:/pages]")
+    keeper.edit("{files: ,", "{pages: , files: ,")
+    keeper.sign("up")
+    plan = flatten(keeper.sign(f"restore --at {first} --data-only"))
+    assert "The volume pages gets what the snapshot has in /pages." in plan
+    assert "stays as it is" not in plan
+
+
+def test_a_snapshot_that_lacks_the_folder_says_so_in_place_and_for_a_copy(grid):
+    grid.north.loose["db"] = ["/pages"]
+    grid.sign("up --node north --backup vault")
+    first = grid.await_snapshot(2).snapshot_id
+    grid.north.offer(CURRENT)
+    grid.north.kept = {"db": {"/pages": 1}}
+    grid.sign("up --force-recreate")
+    for flags in ("", "--data-only"):
+        plan = flatten(grid.ask(f"restore --at {first} {flags} --dry-run"))
+        assert "the snapshot lacks the data of db in /pages, so that stays as it is" in plan
+    assert "so it starts empty" in flatten(grid.ask(f"restore --at {first} --name copy --dry-run"))
+
+
+def test_backups_are_not_turned_on_where_they_would_lack_the_folder_unless_it_gets_a_volume(grid):
+    grid.north.loose["db"] = ["/pages"]
+    grid.sign("up --node north")
+    refusal = flatten(grid.sign("up --backup vault", 1))
+    assert f"node north would leave out the data of db in /pages; {UPGRADE}" in refusal
+    grid.edit("[rows:/rows]", "[rows:/rows, pages:/pages]")
+    grid.edit("{files: ,", "{pages: , files: ,")
+    grid.sign("up --backup vault")
+
+
+def test_a_new_app_with_backups_goes_to_a_node_that_saves_the_folders_of_its_images(grid, monkeypatch):
+    monkeypatch.setattr("workloadmanager.drafts.finishing._images.ImageSettings.find_folders", lambda *_: ["/pages"])
+    assert UPGRADE in flatten(grid.sign("up --backup vault", 1))
+    grid.south.offer(CURRENT)
+    assert "on node south" in grid.ask("up --backup vault --dry-run")

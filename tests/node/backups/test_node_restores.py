@@ -1,7 +1,7 @@
 """Restores on a real node: in place, into a new app, and as the steps of a move."""
 
 import pytest
-from support.machines.backed_up import BACKUP, FILES, ROWS, WRITER, Writer, keeping_images, prepare_grid
+from support.machines.backed_up import BACKUP, FILES, KEEPER, ROWS, WRITER, Writer, keeping_images, prepare_grid
 from support.machines.ledger import Farms
 from support.waiting import until
 
@@ -54,6 +54,15 @@ def test_a_restore_in_place_saves_the_present_starts_only_the_new_version_and_is
     app.node.reboot().start_agent()
     until(lambda: (app.disk(FILES) / "starts").exists() and len(app.starts()) == 3, "the start of the app")
     assert app.starts() == ["1:new", "2:new", "2:newest"]
+
+
+def test_a_restore_brings_back_the_folder_in_which_an_image_keeps_its_data(here):
+    with Writer(here, image=KEEPER) as app:
+        first = app.wait()
+        assert first["kept"] == {"writer": {"/kept": 0}}
+        app.inside("echo later > /kept/note; touch /kept/extra; chown 7:7 /kept")
+        app.run(options=app.restoring(first))
+        assert app.inside("cd /kept; stat -c %u:%g:%a .; ls; cat note").split() == ["1000:50:750", "note", "image"]
 
 
 def test_hard_links_and_holes_come_back_as_they_were_saved(app):

@@ -19,6 +19,8 @@ ROWS, FILES, WRITER, BACKUP = 2, 3, 4, 5
 """The ids of its workloads, after its network."""
 
 _IMAGE = "docker://docker.io/library/writer:1"
+KEEPER = "docker://docker.io/library/keeper:1"
+"""The same with the ``VOLUME`` folder ``/kept``."""
 _SCRIPT = """echo "$VERSION:$(cat /rows/note)" >> /files/starts
 exec 3<> /dev/ptmx
 until read -t 0.02 <&3; do echo >> /rows/count; echo >> /files/count; done"""
@@ -44,6 +46,8 @@ def prepare_grid(make_grid, pool="", program=None):
     grid.registry.push("restic/restic:0.18.1", application("restic").but({"/usr/local/bin/restic": _RESTIC}))
     files = {"/rows": folder(uid=1000, gid=50, mode=0o750), "/rows/note": entry("new\n", uid=1000)}
     grid.registry.push("library/writer:1", busybox(files))
+    files |= {"/kept": folder(uid=1000, gid=50, mode=0o750), "/kept/note": entry("image\n", uid=1000)}
+    grid.registry.push("library/keeper:1", busybox(files, Volumes={"/kept": {}}))
     grid.store = RestServer(grid.add_host(9))
     return grid
 
@@ -75,13 +79,13 @@ class Writer(Revisions):
     ``service`` has options of that container, and ``options`` those of the backup container.
     """
 
-    def __init__(self, grid, service=None, *, grace=False, **options):
+    def __init__(self, grid, service=None, *, grace=False, image=_IMAGE, **options):
         number = next(_numbers)
         self.grid = grid
         self.node = node = grid.nodes[0]
         self.name = f"app{number}"
         self.url = grid.store.url(self.name)
-        writer = self.describe_container(WRITER, "", flist=_IMAGE, entrypoint=shell(_SCRIPT))
+        writer = self.describe_container(WRITER, "", flist=image, entrypoint=shell(_SCRIPT))
         writer["environment"] = {"VERSION": "1"}
         writer["options"] = {"name": "writer", "millicores": 100, **(service or {})}
         backup = self.describe_container(BACKUP, "/volumes", flist=RESTIC_IMAGE, capacity={"cpu": 1, "memory": 512})

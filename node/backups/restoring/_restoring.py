@@ -1,34 +1,28 @@
-"""Restores a snapshot into the volumes, or brings back what they had. Both can begin again after a crash."""
+"""Restores a snapshot into the volumes and kept folders, or brings back what they had. Both resume after a crash."""
 
-import re
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 import msgspec
+from msgspec.structs import replace
 
-from ...rules import GOOD_TAG, SOURCE_PREFIX, VOLUMES_FOLDER, Restore
-from ..system._disks import find_pool, is_pooled, measure_disk
-from ..system._loop_disks import measure_fill
-from ..system._pool import MAKE_ROOM
-from ..uploads._store import name_manifest
-from ._app import App
-from ._failures import Interrupted, ResticError, describe_error
-from ._pausing import stop_users
-from ._repository import ensure_repository
-from ._restic import Restic, read_message, read_messages
-from ._snapshots import Snapshots
-from ._state import Overwrite, read_access
-from ._writing import empty_volumes, write_volumes
+from ....rules import GOOD_TAG, SOURCE_PREFIX, VOLUMES_FOLDER, Restore
+from ...system._disks import find_pool, is_pooled, measure_disk
+from ...system._loop_disks import measure_fill
+from ...system._pool import MAKE_ROOM, count_usage
+from ...uploads._store import name_manifest
+from .._app import App
+from .._failures import Interrupted, ResticError, describe_error
+from .._kept import create_kept, find_kept, list_kept, locate_kept, remove_kept
+from .._pausing import stop_users
+from .._repository import ensure_repository
+from .._restic import Restic, read_message
+from .._snapshots import Snapshots
+from .._state import Overwrite, read_access
+from ._transfers import Route, list_entries, plan_routes
+from ._writing import empty_volumes, write_route, write_volumes
 
 _BLOCK = 4096  # bytes that a file can take beyond its size
-
-
-class _Listed(msgspec.Struct):
-    """A line of ``restic ls``: the snapshot, or one of its entries."""
-
-    tags: tuple[str, ...] = ()
-    path: str = ""
-    type: str = ""
 
 
 class _Stats(msgspec.Struct):
@@ -53,12 +47,17 @@ class Restoring:
             source = Restic(container, read_access(task.workload, restore.source, SOURCE_PREFIX))
         progress = f"restoring snapshot {restore.snapshot[:8]}"
         task.set("pending", progress)
-        folders = _list_folders(source, restore.snapshot)
-        folders = {name for name in folders if self._is_needed(source, restore.snapshot, name)}
+        saved = _list_folders(source, restore.snapshot)
+        routes = plan_routes(app, source, restore.snapshot, saved)
+        if saved and not (routes or saved & container.disks.keys()):
+            raise RuntimeError(f"snapshot {restore.snapshot[:8]} has none of the volumes of this app")
+        folders = {name for name in saved & container.disks.keys() if self._is_needed(source, restore.snapshot, name)}
         if app.state.overwrite is None:
-            _check_room(source, restore.snapshot, folders)
+            _check_room(app, source, restore.snapshot, [*folders, *(route.target.home for route in routes)])
         task.set("pending", f"{progress}: stopping the app")
         stop_users(app, task, container.lifecycle)
+        if routes:  # a service can have moved its data until it stopped
+            routes = plan_routes(app, source, restore.snapshot, saved)
         earlier = app.state.overwrite
         if earlier is None:
             way_back = ""
@@ -66,12 +65,15 @@ class Restoring:
                 task.set("pending", f"{progress}: saving the present data")
                 way_back = self._save_present()
             earlier = Overwrite({}, way_back, self._own.access)
-        written = {name: container.volume_ids[name] for name in folders}
-        app.record(overwrite=msgspec.structs.replace(earlier, volumes={**written, **earlier.volumes}))
         task.set("pending", f"{progress}: writing the volumes")
-        self._discard_logs(folders)
-        write_volumes(source, restore.snapshot, folders)
-        self._write_back(earlier, [name for name, gwid in earlier.volumes.items() if gwid not in written.values()])
+        try:
+            self._overwrite(source, restore.snapshot, folders, routes, earlier)
+        except ResticError as error:
+            has_own_disk = any(route.kept for route in routes) and not task.workload.is_on_pool_node
+            if has_own_disk and "no space left" in error.errors:
+                advice = "a folder without a volume has to fit the disk of its container; mount a volume there"
+                raise RuntimeError(f"{error}; {advice}") from error
+            raise
         is_new = app.state.is_new and restore.preload
         app.record(ways_back={}, updates={})
         app.record(restored=restore.number, is_new=is_new, overwrite=None, undo_failure="", before=None, rest=None)
@@ -87,12 +89,37 @@ class Restoring:
         if not (overwrite := self._app.state.overwrite):
             return
         try:
-            self._write_back(overwrite, overwrite.volumes)
+            self._write_back(overwrite, {*overwrite.volumes, *overwrite.kept})
         except (RuntimeError, OSError) as error:
             what = f"a restore has failed, and the earlier data in snapshot {overwrite.way_back[:8]} is not back yet"
             self._app.record(undo_failure=f"{what}: {describe_error(error)}; the node keeps trying")
         else:
             self._app.record(overwrite=None, undo_failure="", before=None)
+
+    def _overwrite(
+        self, source: Restic, snapshot: str, folders: Collection[str], routes: Sequence[Route], earlier: Overwrite
+    ) -> None:
+        """Write the volumes with some names, and then the routes. ``earlier`` has what other attempts have touched."""
+        app = self._app
+        container = self._own.container
+        root_size = container.lifecycle.root_size
+        kept = {route.target.home: route.kept for route in routes if route.kept}
+        names = {*folders, *(route.target.home for route in routes if not route.kept)}
+        volumes = {name: container.volume_ids[name] for name in names}
+        container.lifecycle.database_logs.shelter(app.list_users(), volumes.values())
+        added = earlier.added | (kept.keys() - list_kept(app, root_size).keys())
+        touched = replace(earlier, volumes=volumes | dict(earlier.volumes), kept=kept | dict(earlier.kept), added=added)
+        app.record(overwrite=touched)
+        if kept:
+            create_kept(app, kept.values(), root_size)
+            container.mount_kept(locate_kept(app, kept))
+        self._discard_logs(volumes)
+        write_volumes(source, snapshot, [*folders, *(route.target.home for route in routes if route.is_direct)])
+        for route in routes:
+            if not route.is_direct:
+                write_route(source, snapshot, route)
+        others = [name for name, gwid in earlier.volumes.items() if gwid not in volumes.values()]
+        self._write_back(earlier, [*others, *(earlier.kept.keys() - kept.keys())])
 
     def _is_needed(self, source: Restic, snapshot: str, folder: str) -> bool:
         """Return whether to restore a folder. The code stays as it is, unless the snapshot has an image that it lacks.
@@ -109,7 +136,7 @@ class Restoring:
         lacking = [digest for digest in app.revision.uploads if is_half_written or not code.store.has_intact(digest)]
         if not lacking:
             return False
-        saved = {entry.path for entry in _list_entries(source, snapshot, path)}
+        saved = {entry.path for entry in list_entries(source, snapshot, path)}
         unsaved = {digest for digest in lacking if f"{path}/{name_manifest(digest)}" not in saved}
         if unsaved.intersection(app.awaited_uploads.copy().values()) and not (app.state.is_new or app.state.overwrite):
             advice = "roll back or deploy with up, and then restore with --data-only"
@@ -119,9 +146,11 @@ class Restoring:
     def _save_present(self) -> str:
         """Return the id of a new snapshot of the stopped app."""
         app = self._app
+        container = self._own.container
         manifest = app.state.before or app.build_manifest()
         while True:
             try:
+                container.mount_kept(find_kept(app, container.lifecycle.root_size))
                 ensure_repository(app, self._own)
                 return Snapshots(app, self._own).take_stopped(manifest, lambda: None).id
             except Interrupted:
@@ -137,53 +166,53 @@ class Restoring:
         container.lifecycle.database_logs.discard([task.workload for task in self._app.list_users()], volumes)
 
     def _write_back(self, overwrite: Overwrite, folders: Collection[str]) -> None:
+        """Give some of the volumes and kept folders of a failed restore what they had before it."""
+        app = self._app
         container = self._own.container
-        mounted = [name for name in folders if overwrite.volumes[name] in container.volume_ids.values()]
-        for name in mounted:
+        volumes = [name for name in folders if overwrite.volumes.get(name) in container.volume_ids.values()]
+        for name in volumes:
             if container.volume_ids.get(name) != overwrite.volumes[name]:
                 raise RuntimeError(f"volume {overwrite.volumes[name]} has to be mounted at {VOLUMES_FOLDER}/{name}")
-        self._discard_logs(mounted)
+        present = {(kept.gwid, kept.path) for kept in list_kept(app, container.lifecycle.root_size).values()}
+        touched = {name: kept for name, kept in overwrite.kept.items() if name in folders}
+        touched = {name: kept for name, kept in touched.items() if (kept.gwid, kept.path) in present}
+        remove_kept(app, [kept for name, kept in touched.items() if name in overwrite.added])
+        touched = {name: kept for name, kept in touched.items() if name not in overwrite.added}
+        if touched:
+            container.mount_kept(locate_kept(app, touched))
+        self._discard_logs(volumes)
         if overwrite.way_back:
             is_own = overwrite.access.url == self._own.access.url  # whose login can be newer
-            write_volumes(self._own if is_own else Restic(container, overwrite.access), overwrite.way_back, mounted)
+            restic = self._own if is_own else Restic(container, overwrite.access)
+            write_volumes(restic, overwrite.way_back, [*volumes, *touched])
         else:
-            empty_volumes(container.disks[name] for name in mounted)
-        if code := self._app.code:  # each restore and each undo ends here
+            empty_volumes(container.folders[name] for name in (*volumes, *touched))
+        if code := app.code:  # each restore and each undo ends here
             code.refresh()
 
 
-def _check_room(restic: Restic, snapshot: str, folders: Collection[str]) -> None:
+def _check_room(app: App, restic: Restic, snapshot: str, folders: Collection[str]) -> None:
     """Refuse a snapshot that a full pool cannot take. After a failed attempt, the present data might not fit either."""
     disks = restic.container.disks
     pool = find_pool(restic.container.task.workload.folder)
-    if not any(is_pooled(disks[name]) for name in folders) or not pool.is_full():
+    if not any(is_pooled(disks[name]) if name in disks else pool.exists for name in folders) or not pool.is_full():
         return
+    kept = find_kept(app, restic.container.lifecycle.root_size).values()
     needed = read_message(restic.run("stats", "--json", "--no-lock", snapshot), _Stats)
     present = [measure_disk(disk) for disk in disks.values()]
     fill = measure_fill(pool.mountpoint)
     room = fill.max_bytes - fill.used_bytes + sum(volume.used_bytes for volume in present)
     inodes = fill.max_files - fill.used_files + sum(volume.used_files for volume in present)
+    room += sum(count_usage(kept, "--block-size=1").values())
+    inodes += sum(count_usage(kept, "--inodes").values())
     if needed.total_size + needed.total_file_count * _BLOCK > room or needed.total_file_count > inodes:
         raise RuntimeError(f"snapshot {snapshot[:8]} does not fit; {MAKE_ROOM}, or restore with --node NODE")
 
 
-def _list_entries(restic: Restic, snapshot: str, folder: str) -> list[_Listed]:
-    argv = ("ls", "--json", "--no-lock", snapshot, folder)
-    try:
-        return read_messages(restic.ask(*argv), _Listed)
-    except ResticError as error:
-        if re.search("failed to load snapshot.*not exist", error.errors):
-            raise RuntimeError(f"the repository has no snapshot {snapshot[:8]}") from error
-        raise
-
-
 def _list_folders(restic: Restic, snapshot: str) -> set[str]:
-    """Return the mounted folders that a snapshot has. Raise unless it is good."""
-    listed = _list_entries(restic, snapshot, VOLUMES_FOLDER)
+    """Return the names of the volumes and the kept folders that a snapshot has. Raise unless it is good."""
+    listed = list_entries(restic, snapshot, VOLUMES_FOLDER)
     if not any(GOOD_TAG in each.tags for each in listed):
         raise RuntimeError(f"snapshot {snapshot[:8]} lacks the tag {GOOD_TAG}, so it may not be from one moment")
-    paths = {each.path for each in listed if each.type == "dir"} - {VOLUMES_FOLDER}
-    folders = {name for name in restic.container.disks if f"{VOLUMES_FOLDER}/{name}" in paths}
-    if paths and not folders:
-        raise RuntimeError(f"snapshot {snapshot[:8]} has none of the volumes of this app")
-    return folders
+    paths = {entry.path for entry in listed if entry.type == "dir"} - {VOLUMES_FOLDER}
+    return {path.removeprefix(f"{VOLUMES_FOLDER}/") for path in paths}
