@@ -6,6 +6,7 @@ from graphlib import CycleError, TopologicalSorter
 from typing import Any
 
 from ...rules import parse_gwid
+from ...rules.validation._common_files import list_awaited_jobs
 from ._content import (
     is_backup,
     is_stopped,
@@ -50,19 +51,6 @@ def _put_dependents_first(workloads: Sequence[Workload]) -> list[Workload]:
         return [workloads[position] for position in sorter.static_order()]
     except CycleError:  # containers that different revisions removed
         return list(workloads)
-
-
-def list_awaited_jobs(name: str, needs: Mapping[str, Mapping[str, str]]) -> set[str]:
-    """Return the jobs that a service waits for, also through others. ``needs`` has each service's ``depends_on``."""
-    jobs = set()
-    seen = {name}
-    unvisited = [name]
-    while unvisited:
-        conditions = needs.get(unvisited.pop(), {})
-        jobs |= {other for other, condition in conditions.items() if condition == _COMPLETED}
-        unvisited += conditions.keys() - seen
-        seen |= conditions.keys()
-    return jobs
 
 
 def list_jobs_on_files(tracked: TrackedWorkload, siblings: Sequence[TrackedWorkload]) -> set[str]:

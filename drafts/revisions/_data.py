@@ -13,6 +13,7 @@ from ...models.manager import Manager
 from ...rules import WorkloadOptions
 from ...rules.hosting._data_copies import list_copies
 from ...rules.hosting._data_layout import has_database_name, is_within, names_folder
+from ...rules.validation._common_files import refuse_new_rivals
 from ...schema import brief, to_dict
 from ..placement._nodes import features_of
 from ._base import data_in
@@ -31,6 +32,8 @@ def add_data_plan(manager: Manager, change: Change, find_folders: FindFolders, *
         return change
     texts = (change.present.current.text, change.text)
     before, after = (rules.workloads_of(data_in(manager, text), rules.options_of(text)) for text in texts)
+    if is_from_file:
+        refuse_new_rivals(after, before)
     revising = rules.Revising(change.present.reply.reservation, before, after)
     found = {ref.workload_id: find_folders(to_dict(ref.container)) for ref in rules.list_images_to_inspect(revising)}
     data = rules.plan_data(revising, {number: folders for number, folders in found.items() if folders is not None})

@@ -9,9 +9,9 @@ from pathlib import Path
 import msgspec
 
 from ...client import InProgress
-from ...client.agent._ordering import list_awaited_jobs
 from ...rules import Case
 from ...rules.hosting._uploads import CODE_REPORT
+from ...rules.validation._common_files import list_awaited_jobs
 from ..system._tasks import State, Task, Tasks
 from ..system._workload import LocalWorkload
 from ..trust._store import Origin, Text

@@ -1,6 +1,7 @@
 """Warnings about what can lose data or end a reservation early (``docs/reference/registration.md``, "Warnings")."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 from types import MappingProxyType
 
 from ...common.words import moment
@@ -14,7 +15,7 @@ from ..hosting._data_copies import (
 )
 from ..hosting._offers import AVAILABLE, Availability
 from ..lifecycle._backing_up import describe_long_pause
-from ..reservation._case import Case, is_deletion
+from ..reservation._case import Case, is_deletion, workloads_of
 from ..reservation._enums import NextAction
 from ..reservation._formats import Gwid, format_gwid, read_gwid, read_local_id
 from ..reservation._options import FileConflict
@@ -27,6 +28,7 @@ from ..reservation._reports import (
     report_of,
 )
 from ..status._backups import build_backup_status
+from ._common_files import list_rivals
 from ._known import iter_foreign_mounts, list_foreign_members
 
 
@@ -87,6 +89,7 @@ def warnings_of(
         *_warn_of_shared_volumes(case, others, wording),
         *_warn_of_borrowing(case, others, wording),
         *_warn_of_image_volumes(case, wording),
+        *map(str, islice(list_rivals(workloads_of(case.reservation.data_reservation, case.options)), 1)),
         *_warn_of_terminals(case, nodes, wording),
     ]
     if case.terms.backups:
@@ -216,14 +219,15 @@ def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
             continue
         folders = list_folders_without_volume(containers[placement.workload_id], report_of(result))
         folders = [folder for folder in folders if folder not in report_of(result).unused_folders]
-        if folders:
+        if folders and not (report_of(result).saves_folders and is_in_pool(result)):
             who = wording.label(case, placement.workload_id)
             own = [options for options in case.options if options.workload_id == placement.workload_id]
             files = [path for options in own for path in list_mounted_files(options)]
             where = brief(", ".join(name_without(folder, files) for folder in folders), 200)
-            risk = f"it is deleted with the {noun}"
-            if not is_in_pool(result):
-                risk = f"there is little space for it, and {risk}"
+            risks = [] if is_in_pool(result) else ["there is little space for it"]
+            if not report_of(result).saves_folders:
+                risks.append(f"it is in no backup, and is deleted with the {noun}")
+            risk = ", and ".join(risks)
             yield f"{noun} {who} has no {wording.noun('volume')} at {where}, where its image keeps data: {risk}"
         if written := list_written_without_volume(containers[placement.workload_id], report_of(result)):
             yield (
@@ -232,7 +236,7 @@ def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
             )
         for conflict in report_of(result).conflicts:
             yield _describe_conflict(f"{noun} {wording.label(case, placement.workload_id)}", conflict)
-        if beside := report_of(result).written_beside:
+        if beside := report_of(result).unsaved_beside:
             yield describe_files_beside(f"{noun} {wording.label(case, placement.workload_id)}", beside)
         if lost := report_of(result).lost_logs:
             yield (

@@ -110,22 +110,3 @@ def test_only_a_port_that_may_have_a_website_is_advised_to_be_published(port, ne
 def test_the_services_of_an_internal_network_are_said_to_reach_the_internet(internal, is_noted):
     text = f"{service_with('networks: [back]')}networks: {{back: {{internal: {internal}}}}}"
     assert any("can reach the internet" in note.message for note in project_of(text).notes) == is_noted
-
-
-def two_writers(mounts, more=""):
-    return f"""
-services:
-  web: {{image: web, volumes: [./app.db:/data/app.db{", logs:/data" if "logs" in mounts else ""}]{more}}}
-  worker: {{image: web, volumes: {mounts}}}
-volumes: {{logs: }}
-"""
-
-
-def test_two_services_that_write_one_file_get_a_note_unless_they_have_one_log_or_take_turns():
-    note = "web and worker write to ./app.db: if it is SQLite in WAL mode"
-    assert note in notes_of(two_writers("[./app.db:/data/app.db]"))
-    assert note in notes_of(two_writers("[./app.db:/other/app.db, logs:/data]"))
-    assert note not in notes_of(two_writers("[./app.db:/other/app.db, logs:/other]"))
-    assert note not in notes_of(two_writers("['./app.db:/data/app.db:ro']"))
-    awaits = ", depends_on: {worker: {condition: service_completed_successfully}}"
-    assert note not in notes_of(two_writers("[./app.db:/data/app.db]", awaits))

@@ -75,17 +75,27 @@ def test_data_that_an_image_keeps_without_a_volume_gets_a_warning(world):
 
 
 @pytest.mark.parametrize(
-    ("is_pooled", "risk"),
+    ("is_pooled", "is_saved", "risks"),
     [
-        (False, "there is little space for it, and it is deleted with the container"),
-        (True, "it is deleted with the container"),
+        (False, False, ["there is little space for it, and it is in no backup, and is deleted with the container"]),
+        (True, False, ["it is in no backup, and is deleted with the container"]),
+        (False, True, ["there is little space for it"]),
+        (True, True, []),
     ],
 )
-def test_data_without_a_volume_is_short_of_space_only_outside_a_pool(world, is_pooled, risk):
+def test_data_without_a_volume_is_short_of_space_only_outside_a_pool(world, is_pooled, is_saved, risks):
     reservation = world.bring("deploy", order(world))
-    report(world, reservation, image_volumes=["/var/lib/mysql"], pooled=is_pooled)
+    report(world, reservation, image_volumes=["/var/lib/mysql"], pooled=is_pooled, saves_folders=is_saved)
+    warnings = world.status(reservation).warnings
+    assert [warning.partition("where its image keeps data: ")[2] for warning in warnings] == risks
+
+
+def test_a_file_beside_a_mounted_one_gets_no_warning_in_a_folder_that_snapshots_have(world):
+    reservation = world.bring("deploy", order(world))
+    beside = ["/data/session.key", "/app/session.key"]
+    report(world, reservation, image_volumes=["/data"], written_beside=beside, pooled=True, saves_folders=True)
     (warning,) = world.status(reservation).warnings
-    assert warning.endswith(f"where its image keeps data: {risk}")
+    assert [path in warning for path in beside] == [False, True]
 
 
 def test_interactive_gets_a_warning_only_where_it_gives_no_terminal(world):

@@ -29,13 +29,13 @@ def test_only_the_revision_that_she_agrees_to_may_delete_a_log(choir):
     assert "delete_logs" not in client.plan_stop("choir").text
 
 
-def test_plans_warn_of_a_second_writer_of_a_shared_database_and_of_the_log_that_its_last_one_leaves(grid):
+def test_plans_refuse_a_second_writer_of_a_shared_database_and_warn_of_the_log_that_its_last_one_leaves(grid):
     file = grid.folder / "compose.yaml"
     grid.north.offer([*FEATURES, "folders"])
     file.write_text(SHARED)
     grid.sign("up --node north --share /srv")
     file.write_text(SHARED + WORKER)
-    assert "notes and worker write to /srv/app.db" in grid.ask("up --dry-run")
+    assert "notes and worker both write to /data/app.db" in grid.ask("up --dry-run", 1)
     warning = "/srv/app.db lacks its latest rows"
     file.write_text(SHARED.replace("notes:", "renamed:"))
     assert warning not in grid.ask("up --dry-run")

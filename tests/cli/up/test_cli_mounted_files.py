@@ -1,4 +1,6 @@
-"""What plans and refusals say of a mounted database, and of the folder around a mounted file."""
+"""What plans and refusals say of a mounted database, of its writers, and of the folder around a mounted file."""
+
+from unittest.mock import patch
 
 import pytest
 from support.composing import service_with
@@ -8,6 +10,9 @@ from ..apps import shop_in
 DATABASE = b"SQLite format 3\0" + bytes(100)
 MOUNTS = "volumes: ['./app.db:/db/app.db', './app.ini:/config/app.ini:ro']"
 NO_VOLUME = "has no volume at"
+RISK = "in WAL mode, they overwrite each other's rows"
+FILE = "./app.db:/data/app.db"
+AWAITS = "depends_on: {{{}: {{condition: service_completed_successfully}}}}"
 
 
 @pytest.fixture
@@ -89,3 +94,91 @@ def test_another_database_at_the_same_path_fills_its_new_volume(shop):
     shop.edit("./app.db", "./other.db")
     shop.up("--name shop")
     assert shop.options("web").files["/db/app.db"].content == DATABASE + b"other"
+
+
+def describe_services(shop, **services):
+    """Write a file whose services each have some mounts, and further keys."""
+    lines = [f"  {name}: {{image: 'notes:1', volumes: {keys}}}" for name, keys in services.items()]
+    shop.write("\n".join(["services:", *lines, "volumes: {logs: }"]))
+
+
+def refusal_of(shop):
+    return " ".join(shop.up(status=1).err.split())
+
+
+@pytest.mark.parametrize(
+    ("web", "worker"),
+    [
+        (f"[{FILE}]", f"[{FILE}]"),
+        (f"[{FILE}]", f"[{FILE}], depends_on: [web]"),
+        (f"[{FILE}, logs:/data]", "[./app.db:/other/app.db, logs:/data]"),
+        ("[./app.db:/data/rows]", "[./app.db:/data/rows]"),
+        ("[./rows:/data/rows.bin]", "[./rows:/data/rows.bin]"),
+    ],
+)
+def test_two_services_with_a_log_each_are_refused_before_anything_is_registered(shop, web, worker):
+    (shop.folder / "rows").write_bytes(b"SQLite format 3\0" + bytes(100))
+    describe_services(shop, web=web, worker=worker)
+    refusal = refusal_of(shop)
+    assert "web and worker both write to /data/" in refusal
+    assert "also mount one named volume at the folder of the file" in refusal
+    assert shop.manager.reservation_list().reservations == []
+
+
+@pytest.mark.parametrize(
+    "services",
+    [
+        {"web": f"[{FILE}, logs:/data]", "worker": "[./app.db:/other/app.db, logs:/other]"},
+        {"web": "[./data:/data]", "worker": "[./data:/data]"},
+        {"web": f"[{FILE}]", "viewer": f"['{FILE}:ro']"},
+        {"web": f"[{FILE}]", "worker": "[./other.db:/data/app.db]"},
+        {"proxy": "[./acme.json:/acme.json]", "dumper": "[./acme.json:/data/acme.json]"},
+        {"web": "[./app.log:/var/log/app.log]", "worker": "[./app.log:/var/log/app.log]"},
+        {"web": f"[{FILE}], {AWAITS.format('migrate')}", "migrate": f"[{FILE}]"},
+        {
+            "web": f"[{FILE}], {AWAITS.format('seed')}",
+            "seed": f"[{FILE}], {AWAITS.format('migrate')}",
+            "migrate": f"[{FILE}]",
+        },
+    ],
+)
+def test_services_with_one_log_no_database_or_turns_are_ordered_without_a_warning(shop, services):
+    for name in ("app.db", "acme.json", "app.log"):
+        shop.write("", name)
+    describe_services(shop, **services)
+    assert RISK not in " ".join(shop.up("--dry-run").out.split())
+
+
+def test_a_job_is_a_rival_of_a_service_that_does_not_wait_for_it(shop):
+    describe_services(shop, web=f"[{FILE}]", other=f"[], {AWAITS.format('migrate')}", migrate=f"[{FILE}]")
+    assert "migrate and web both write" in refusal_of(shop)
+
+
+def test_a_file_whose_name_does_not_tell_is_ordered_with_a_warning(shop):
+    shop.write("", "state")
+    describe_services(shop, web="[./state:/data/state]", worker="[./state:/data/state]")
+    assert f"if it is SQLite {RISK}" in " ".join(shop.up().out.split())
+
+
+def test_a_running_app_gets_a_second_writer_only_with_a_common_log_and_does_not_lose_that(shop):
+    describe_services(shop, web=f"[{FILE}]")
+    shop.up()
+    describe_services(shop, web=f"[{FILE}]", worker=f"[{FILE}]")
+    assert RISK in refusal_of(shop)
+    describe_services(shop, web=f"[{FILE}, logs:/data]", worker=f"[{FILE}, logs:/data]")
+    shop.up()
+    describe_services(shop, web=f"[{FILE}]", worker=f"[{FILE}]")
+    assert RISK in refusal_of(shop)
+
+
+def test_an_app_that_runs_so_already_goes_on_and_changes_with_a_warning_but_gets_no_third_writer(shop):
+    describe_services(shop, web=f"[{FILE}]", worker=f"[{FILE}]")
+    with patch("workloadmanager.drafts._up.refuse_new_rivals"):  # as 0.22 has ordered it
+        shop.up()
+    shop.up()
+    assert shop.did == []
+    assert RISK in " ".join(shop.run("ps --key alice").out.split())
+    shop.up("--image web=notes:2")
+    assert shop.did == ["changes web"]
+    describe_services(shop, web=f"[{FILE}]", worker=f"[{FILE}]", zeal=f"[{FILE}]")
+    assert "web and zeal both write" in refusal_of(shop)

@@ -6,6 +6,7 @@ import shlex
 import sqlite3
 import tarfile
 from contextlib import closing
+from functools import partial
 
 import pytest
 from support.machines.images import entry, folder
@@ -246,32 +247,34 @@ def test_a_log_in_any_place_is_restored_and_follows_its_file_to_another_path(gri
 @pytest.mark.long
 def test_a_log_survives_a_failed_update_a_stop_and_a_power_cut_and_neither_an_image_nor_a_neighbour_gets_between(grid):
     notes = Notes(grid(0), DISKS, "--trial-time", "5")
-    notes.describe("web", more=", depends_on: [idle]")
-    notes.describe_other("idle", "sleep 9999", ["./web.db:/app/app.db"], more=", init: true")
+    (notes.home / "rows").touch()  # with the name of a database, the neighbour would be refused
+    describe = partial(notes.describe, "web", path="/app/rows", file="./rows")
+    describe(more=", depends_on: [idle]")
+    notes.describe_other("idle", "sleep 9999", ["./rows:/app/rows"], more=", init: true")
     notes.type(f"up --yes {notes.backup}")
     notes.check()
-    notes.describe("web", command="sh -c 'timeout 0.5 rows write /app/app.db; exit 3'")
+    describe(command="sh -c 'timeout 0.5 rows write /app/rows; exit 3'")
     notes.type("up --yes", 1)
     notes.check_printed()
-    notes.describe("web", more=", depends_on: [idle]")
+    describe(more=", depends_on: [idle]")
     notes.type("up --yes")
     notes.node.reboot().start_agent()
     notes.check()
 
     notes.type("stop choir --yes")
     snapshot = re.search("Snapshot ([0-9a-f]+)", notes.type("backup now"))[1]
-    assert notes.acknowledged["web"] <= set(notes.type("run --entrypoint rows web list /app/app.db").split())
+    assert notes.acknowledged["web"] <= set(notes.type("run --entrypoint rows web list /app/rows").split())
     before = {"web": set(notes.acknowledged["web"])}
     notes.type("start choir --yes")
     notes.check_printed()
     notes.type(f"restore choir --yes --at {snapshot} --data-only")
     notes.check_restored(before, {"web": set()})
 
-    notes.grid.registry.push("example/stale:1", application("sqlite").but({"/app/app.db-journal": "old"}))
-    notes.describe("web", image="stale:1", command="sleep 9999", more=", init: true")
+    notes.grid.registry.push("example/stale:1", application("sqlite").but({"/app/rows-journal": "old"}))
+    describe(image="stale:1", command="sleep 9999", more=", init: true")
     notes.type("up --yes")
-    assert "app.db-journal" not in notes.inside("web", "ls", "/app")
-    assert "app.db-wal" in notes.inside("web", "ls", "/app")
+    assert "rows-journal" not in notes.inside("web", "ls", "/app")
+    assert "rows-wal" in notes.inside("web", "ls", "/app")
 
 
 @pytest.mark.long
@@ -557,7 +560,7 @@ def test_only_a_log_that_a_program_leaves_beside_a_copy_needs_her_consent_and_th
 
 @pytest.mark.long
 @pytest.mark.parametrize("is_shared", [False, True], ids=["volume", "share"])
-def test_two_services_on_one_file_see_each_others_rows_in_the_advised_way_and_a_second_log_is_named(grid, is_shared):
+def test_two_services_on_one_file_see_each_others_rows_in_the_advised_way(grid, is_shared):
     notes, share = make_sharing_notes(grid(0))
     file = make_database(share) if is_shared else "./web.db"
     up = f"up --yes --share {share}" if is_shared else "up --yes"
@@ -567,22 +570,29 @@ def test_two_services_on_one_file_see_each_others_rows_in_the_advised_way_and_a_
         notes.describe_other("worker", "sleep 9999", [f"{file}:/app/app.db", *mounts], image, ", init: true")
 
     describe()
-    assert "also mount one named volume" in notes.type(up)
-    notes.check()
+    assert "also mount one named volume" in notes.type(up, 1)
     describe("files:/app")
     assert "also mount one named volume" not in notes.type(up)
+    notes.check()
     assert notes.acknowledged["web"] <= set(notes.inside("worker", "rows", "list", "/app/app.db").split())
     describe("files:/app", image="rows:2")
     notes.type(up)
     notes.check_printed()
     assert "may lack rows" not in notes.type("ps")
 
-    describe()
-    notes.type(f"{up} --hide-data web --hide-data worker")
+
+@pytest.mark.long
+def test_the_second_log_of_a_file_whose_name_does_not_tell_is_named(grid):
+    notes, _ = make_sharing_notes(grid(0))
+    (notes.home / "rows").touch()
+    notes.describe("web", path="/app/rows", file="./rows")
+    notes.describe_other("worker", "sleep 9999", ["./rows:/app/rows"], more=", init: true")
+    assert "also mount one named volume" in notes.type("up --yes")
+    notes.check()
     notes.type("stop web --yes")
-    notes.inside("worker", "sh", "-c", "echo rows > /app/app.db-wal")
-    notes.type(f"{up} --force-recreate")
-    assert "/app/app.db of container worker may lack rows" in notes.type("ps").replace("service", "container")
+    notes.inside("worker", "sh", "-c", "echo rows > /app/rows-wal")
+    notes.type("up --yes --force-recreate")
+    assert "/app/rows of container worker may lack rows" in notes.type("ps").replace("service", "container")
 
 
 @pytest.mark.long
@@ -643,28 +653,43 @@ def test_a_restore_of_a_damaged_file_succeeds_while_its_service_still_recovers_f
     assert notes.inside("web", "cat", "app.db").split() == ["whole"]
 
 
-def test_cp_warns_if_it_leaves_the_log_of_a_database_behind(grid):
+def test_cp_takes_the_log_of_a_database_along_out_of_a_running_service_and_into_it(grid):
     notes = Notes(grid(0))
     notes.describe("web", path="/app/rows", file="./web.db")
     notes.type("up --yes")
     notes.check_printed()
-    warning = "/app/rows-wal is not copied, so the copy may lack rows"
-    assert warning in notes.type("cp web:/app/rows saved")
-    assert "Warning" not in notes.type("cp web:/app/. all")
-    notes.inside("web", "sqlite3", "/app/closed.db", "create table rows (text)")
-    assert "Warning" not in notes.type("cp web:/app/closed.db .")
-    block_export(notes, "/app/closed.db-wal")
-    assert "has not said whether /app/closed.db has a log" in notes.type("cp web:/app/closed.db .")
+    notes.type("cp web:/app/rows saved")
+    assert (notes.home / "saved-wal").stat().st_size
+    saved = {"web": set(notes.acknowledged["web"])}
+    so_far = notes.list_rows("web")
+    later = until(lambda: notes.list_rows("web") - so_far, "later rows")
+    notes.type("cp saved web:/app/rows")
+    notes.check_restored(saved, {"web": later})
+    so_far = notes.list_rows("web")
+    until(lambda: notes.list_rows("web") - so_far, "rows after the copy")
+
     notes.type("stop --yes")
-    assert warning in notes.type("cp web:/app/rows saved")
-    notes.type("cp web:/app/rows-wal saved-wal")
+    notes.type("cp web:/app/rows stopped")
+    assert (notes.home / "stopped-wal").stat().st_size
+    notes.type("cp web:/app/rows-wal stopped-wal")
 
 
-def block_export(notes, path):
-    """Put a socket at a path of her only container. No archive can hold one, so the node sends nothing about it."""
-    pid = notes.node.podman("ps", "--format", "{{.Pid}}")
-    bind = "import socket, sys; socket.socket(socket.AF_UNIX).bind(sys.argv[1])"
-    notes.node.run("nsenter", "--user", "--target", pid, "/usr/bin/python3", "-c", bind, f"/proc/{pid}/root{path}")
+@pytest.mark.long
+def test_cp_takes_no_database_that_another_service_can_write_to_nor_one_with_a_log_from_0_22(grid, tmp_path):
+    notes = Notes(grid(0), program=install_release("a015e944", tmp_path))
+    notes.describe("web", mounts=["files:/app"])
+    notes.describe_other("worker", "sleep 9999", ["./web.db:/app/app.db", "files:/app"], more=", init: true")
+    notes.type("up --yes")
+    notes.check()
+    assert "its farmer has to upgrade it" in " ".join(notes.type("cp web:/app/app.db saved", 1).split())
+    notes.type("cp web:/version .")
+    notes.node.kill_agent()
+    notes.node.program = COMMAND
+    notes.node.start_agent()
+    until(lambda: "worker; stop them" in notes.grid.try_as_alice("cp web:/app/app.db saved")[1], "the refusal")
+    notes.type("stop worker --yes")
+    notes.type("cp web:/app/app.db saved")
+    assert (notes.home / "saved-wal").stat().st_size
 
 
 @pytest.mark.long
