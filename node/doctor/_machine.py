@@ -25,7 +25,7 @@ from ..system._loop_disks import make_traversable
 from ..system._podman_storage import machine_settings
 from ..system._process import CommandTimeout
 from ..traffic._mail import is_mail_open_by_default
-from ._container import run_test_container
+from ._container import SignalsBlocked, run_test_container
 from ._space import check_space, nearest_existing
 from ._users import check_user_ids
 
@@ -226,6 +226,10 @@ def _container(folder: Path) -> Check:
         run_test_container(folder)
     except CommandTimeout as error:
         return Check("container", WARNING, f"no container was tested: {error}", _IF_SLOW)
+    except SignalsBlocked:
+        sentence = "a container with no-new-privileges cannot signal its own processes, so it cannot stop cleanly"
+        advice = 'apt-get install runc, and set runtime = "runc" under [engine] in /etc/containers/containers.conf'
+        return Check("container", WRONG, sentence, advice)
     except (RuntimeError, OSError) as error:
         advice = "check /etc/containers/containers.conf; of the runtimes crun and runc, the other one may work"
         if re.search(r'[",]|[^ -~]', str(folder)):

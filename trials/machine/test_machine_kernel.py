@@ -1,8 +1,9 @@
 """What needs Debian's own kernel, on a single host with 2 GiB and Docker.
 
-Emulation is slow, so the first three steps run in a container. At each boot, the node creates its containers anew.
+Emulation is slow, so the first four steps run in a container. At each boot, the node creates its containers anew.
 """
 
+import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
@@ -26,7 +27,8 @@ from machine.own_server import (
     wait_for_backup,
     wait_for_grid,
 )
-from machine.surroundings import SIGNED
+from machine.surroundings import SIGNED, read_last_end_of_postgresql
+from support.machines import applications
 from support.machines.forks import COMMAND
 from support.machines.hosts import FAR, Host
 from support.machines.images import busybox
@@ -35,6 +37,7 @@ from support.machines.public import DOMAIN
 pytestmark = [pytest.mark.node, pytest.mark.long]
 
 LIMITED = Path(__file__).with_name("limited.yaml")
+HARDENED = Path(__file__).with_name("hardened.yaml")
 LIBRARY = Path(__file__).with_name("library.yaml")
 MOUNT_BOOKS = f"""
 install --directory --owner 1000 /mnt/disk {MEDIA}/books
@@ -49,6 +52,15 @@ grep -rlx 'frozen 1' --include cgroup.events /sys/fs/cgroup"""
 
 def inside(alice, script, **how):
     return alice.type("exec", "limited/web", "--", "sh", "-c", script, **how)
+
+
+def run_in_hardened(alice, *argv, **how):
+    return alice.type("exec", "hardened/db", "--", *argv, **how)
+
+
+def wait_for_hardened(machine, alice):
+    ask = ("pg_isready", "--host", "localhost", "--timeout", "60")
+    machine.wait_for(lambda: "accepting" in run_in_hardened(alice, *ask, status=None), "an answer of PostgreSQL")
 
 
 def hold_backup_in_its_pause(machine, alice):
@@ -73,6 +85,12 @@ def test_a_host_without_a_pool_gets_an_app_with_limits_and_a_disk_of_its_own(aro
     alice.type("up", LIMITED, *SIGNED, "--volume-size", "files=1GiB", "--access", "limited.conf")
 
 
+def test_it_gets_a_postgresql_with_no_new_privileges_and_an_init(around, alice):
+    around.publish({"postgres:15": applications.postgres()})
+    alice.type("up", HARDENED, *SIGNED, "--volume-size", "rows=1GiB", "--no-access")
+    wait_for_hardened(around.machine, alice)
+
+
 def test_it_gets_a_pool_with_three_services_and_their_backups(around, machine, alice):
     machine.run(f"workloadmanager setup {DOMAIN} --pool 10GiB")
     bring_choir(around)
@@ -95,19 +113,35 @@ def test_two_apps_get_a_network_a_share_on_mergerfs_and_an_open_port(machine, al
 def test_with_its_own_kernel_they_run_under_cgroups_2_crun_and_apparmor(around, alice):
     around.emulate_machine()
     machine = around.machine
-    wait_for_grid(around)
     machine.wait_for(lambda: inside(alice, "echo here", status=None) == "here", "the node's tools")
     print(machine.run("uname -r; systemctl --version; podman --version; crun --version"))
     assert machine.run("podman info --format '{{.Host.CgroupsVersion}} {{.Host.OCIRuntime.Name}}'") == "v2 crun"
     assert inside(alice, "cat /proc/1/attr/current").endswith("(enforce)")
 
 
+def test_that_postgresql_stays_confined_checkpoints_and_stops_cleanly(machine, alice):
+    wait_for_hardened(machine, alice)
+    for process in ("1", "self"):
+        facts = run_in_hardened(alice, "sh", "-c", f"cd /proc/{process}; cat attr/current; grep NoNewPrivs status")
+        assert re.fullmatch(r"containers-default-[0-9.]+ \(enforce\)\sNoNewPrivs:\s1", facts)
+    assert run_in_hardened(alice, "psql", "--username", "postgres", "--command", "checkpoint") == "CHECKPOINT"
+    alice.type("restart", "hardened/db")
+    wait_for_hardened(machine, alice)
+    assert read_last_end_of_postgresql(alice, "hardened") == "shut down"
+    alice.type("down", "hardened", "--volumes", "--yes")
+
+
+def test_the_doctors_container_can_signal_its_program(machine):
+    assert "podman starts containers" in machine.run("workloadmanager node doctor", check=False)
+
+
 def test_after_that_boot_an_app_has_its_single_file_and_sees_what_the_server_drops_into_a_share(around, machine, alice):
+    wait_for_grid(around)
     drop_film(around, "first")
     assert len(alice.type("exec", "films/web", "--", "cat", "/starts.db").split()) > 1
     alice.type("exec", "films/web", "--", "touch", "/media/written")
     assert machine.run(f"stat --format %u {MEDIA}/written") == "1000"
-    alice.type("down", "films", "--yes")
+    alice.type("down", "films", "--volumes", "--delete-data", "all", "--yes")
 
 
 def test_after_that_boot_a_neighbour_and_a_visitor_read_a_file_on_mergerfs_until_a_ban(around, machine, alice):
@@ -119,7 +153,7 @@ def test_after_that_boot_a_neighbour_and_a_visitor_read_a_file_on_mergerfs_until
     machine.run(f"iptables --insert INPUT --source {around.visitor.address} -p tcp --dport 8080 --jump REJECT")
     assert (around.visit(url), alice.fetch(url)) == ("", "a book")
     for name in ("library", "reader"):
-        alice.type("down", name, "--yes")
+        alice.type("down", name, "--volumes", "--delete-data", "all", "--yes")
     machine.wait_for(lambda: not machine.run("pgrep -x bindfs", check=False), "the end of bindfs")
 
 
@@ -153,7 +187,7 @@ def test_a_volume_grows_while_it_is_in_use(machine, alice):
 def test_a_program_that_runs_out_of_memory_is_said_to(machine, alice):
     alice.type("up", LIMITED, *SIGNED, "--profile", "hungry", "--no-access", status=None)
     machine.wait_for(lambda: "it ran out of memory" in alice.type("ps", "limited"), "the failure of eats")
-    alice.type("down", LIMITED, "--yes")
+    alice.type("down", LIMITED, "--volumes", "--yes")
 
 
 def test_a_power_cut_during_the_pause_of_a_backup_loses_no_row(around, machine, alice):

@@ -1,7 +1,9 @@
 """What a machine lacks to be a node, reported with the command that repairs it."""
 
+import json
 import os
 import shutil
+import signal
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -234,6 +236,21 @@ def test_the_words_of_podman_tell_why_no_container_starts(real_podman, monkeypat
     (found,) = (check for check in examine(real_podman, as_root="") if check.name == "container")
     assert (str(found.state), found.sentence) == ("wrong", "podman cannot start a container: no cgroups")
     assert found.next
+
+
+@pytest.mark.process
+def test_a_container_whose_init_cannot_pass_a_signal_on_is_refused(real_podman, monkeypatch):
+    """Here a seccomp profile forbids that. `make kernel` has AppArmor."""
+    is_sigterm = {"index": 1, "op": "SCMP_CMP_EQ", "value": signal.SIGTERM}
+    rule = {"names": ["kill"], "args": [is_sigterm], "action": "SCMP_ACT_ERRNO"}
+    profile = {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [rule]}
+    (real_podman / "seccomp.json").write_text(json.dumps(profile))
+    with (real_podman / "containers.conf").open("a") as settings:
+        settings.write(f'seccomp_profile = "{real_podman}/seccomp.json"\n')
+    monkeypatch.setattr("workloadmanager.node.doctor._container._SIGNAL_ATTEMPTS", 10)
+    (found,) = check_containers_once(real_podman / "node")
+    assert "cannot signal its own processes" in found.sentence
+    assert "runc" in found.next
 
 
 @pytest.mark.process
