@@ -19,7 +19,7 @@ from .._tools import take_snapshot
 from .._waiting import poll_while_live
 from ..local._sources import open_repository
 from ._ordering import PlacementOptions, check_placement, make_order_plan
-from ._renewing import include_renewal, sign_included_renewal
+from ._renewing import include_renewal, renew_by_default, sign_included_renewal
 
 AppOrUrl = AppKey | str
 """An app, or the URL of a repository."""
@@ -44,6 +44,8 @@ def plan_store(
     existing = draft.find(context.customer.tid)
     if existing is None or existing.next_action not in rules.LIVE:
         order = draft.plan_order(context.customer, placement.read_seconds())
+        if not (placement.duration or renew):
+            order = renew_by_default(context, order)
         order_plan = make_order_plan(context, name, order)
         if renew:
             include_renewal(order_plan, order.dry_run.status)

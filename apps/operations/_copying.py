@@ -19,7 +19,7 @@ from .._reach import review_leaving
 from .._signing import sign_reservation
 from ..local._sources import make_sources, read_backup_choice
 from ._ordering import PlacementOptions, admit, make_order_plan, review_backups
-from ._renewing import get_agreed_end
+from ._renewing import get_agreed_end, list_signed_ends, renew_by_default
 
 _WAYS_TO_FIT = (
     "mount a volume there with up first, or choose another node. If the app no longer runs, "
@@ -68,6 +68,8 @@ class CopyOrder:
         order = self._draft(context, home, backups)
         if not home.seconds:
             order = self._fit_to_balances(context, home, backups, order)
+            if not (self.replaced and list_signed_ends(context, self.replaced)):  # else that decision passes to it
+                order = renew_by_default(context, order)
         plan = make_order_plan(context, self.name, order)
         plan.warnings += [*review_backups(context.manager, order), *self.warnings]
         if self.replaced:

@@ -113,6 +113,25 @@ def test_her_edits_and_those_of_the_program_meet_through_rollbacks_a_restore_and
     alice.end()
 
 
+@pytest.mark.long
+@pytest.mark.node
+def test_records_rows_and_files_stay_through_down_and_each_way_back_up(grid):
+    alice = ComposeCustomer(grid(1, *NODE), chance("down"))
+    alice.mount_her_files()
+    alice.mount_her_folder()
+    alice.begin()
+    for step in (
+        alice.step_down_and_up_with_a_broken_image,
+        alice.step_down_reboot_and_up,
+        alice.step_down_edit_and_up,
+        alice.step_down_restore_and_up,
+    ):
+        alice.change_files()
+        step()
+        alice.check()
+    alice.end()
+
+
 def add_a_volume_above_the_rows(alice):
     alice.change(mountpoint="/data")
 
