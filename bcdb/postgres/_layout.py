@@ -13,7 +13,7 @@ from ..tables._keys import STORE_ID
 from ..tables._store_id import new_store_id
 from ._connections import SCAN_TIMEOUT, Connection, Connections, translated
 
-LAYOUT = 14  # the version of the tables
+LAYOUT = 15  # the version of the tables
 WRITER = f"writer_{LAYOUT}"
 """The table of servers. Its name changes with each layout, so that servers with an earlier one cannot write."""
 
@@ -64,7 +64,7 @@ _FROM_2 = """
     ALTER TABLE queue RENAME TO pending;"""
 """Layout 2 had a table for the numbers of reservations in each state, columns for queues, and counters that are 0."""
 
-_UPGRADES = {2: _FROM_2, 3: "", 4: "", 5: "", 6: "", 7: "", 8: "", 9: "", 10: "", 11: "", 12: "", 13: ""}
+_UPGRADES = {2: _FROM_2, 3: "", 4: "", 5: "", 6: "", 7: "", 8: "", 9: "", 10: "", 11: "", 12: "", 13: "", 14: ""}
 """The migration from each earlier layout. From 3 on, the tables are the same, but hold less."""
 
 _HAS_LAYOUT = """

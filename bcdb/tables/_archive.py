@@ -16,7 +16,7 @@ from ._transaction import Transaction
 from ._view import COUNTERS, DOCUMENTS, HISTORY, PENDING, RESERVATIONS, SIGNATURES, TABLES, View
 
 ARCHIVE = 1  # the version of the archive's format
-LATEST_LAYOUT = 16  # in the header. A version refuses a layout that is higher than its own.
+LATEST_LAYOUT = 17  # in the header. A version refuses a layout that is higher than its own.
 _NAME = "workloadmanager.bcdb"
 _CHUNK_SIZE = 64 * 1024
 

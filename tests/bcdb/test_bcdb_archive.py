@@ -149,7 +149,7 @@ CONTRADICTS = "contradicts itself: "
 @pytest.mark.parametrize(
     ("objects", "says"),
     [
-        ([["workloadmanager.bcdb", 2, 3]], "format 2 and layout 3; this version reads format 1 and layouts up to 16"),
+        ([["workloadmanager.bcdb", 2, 3]], "format 2 and layout 3; this version reads format 1 and layouts up to 17"),
         ([["workloadmanager.bcdb", 1, 17]], "format 1 and layout 17"),
         ([["something else", 1, 3]], "not an archive"),
         ([{"name": "workloadmanager.bcdb"}], "not an archive"),

@@ -249,11 +249,11 @@ def test_a_database_of_the_released_version_opens_whole(new_database):
     """After an upgrade, it has the tables that a new one gets."""
     released, made = new_database(), new_database()
     execute(released, RELEASED)
-    with pytest.raises(InputError, match="has layout 2; this version reads layout 14; stop its servers") as refusal:
+    with pytest.raises(InputError, match="has layout 2; this version reads layout 15; stop its servers") as refusal:
         open_store(released)
     assert refusal.value.next_step == "bcdb upgrade"
-    assert upgrade_store(made) == Upgraded(0, 14)
-    assert upgrade_store(released) == Upgraded(2, 14)
+    assert upgrade_store(made) == Upgraded(0, 15)
+    assert upgrade_store(released) == Upgraded(2, 15)
     assert described(made) == described(released)
     with open_store(released) as store:
         assert has_everything(store)
@@ -287,12 +287,12 @@ def test_a_server_that_was_forgotten_in_an_upgrade_stores_nothing(new_database, 
     database = new_database()
     with open_store(database) as store:
         assert "fsync is off" in caplog.text  # as it is for tests
-        execute(database, "ALTER TABLE writer_14 RENAME TO writer_15")  # each layout has another name for it
+        execute(database, "ALTER TABLE writer_15 RENAME TO writer_16")  # each layout has another name for it
         with pytest.raises(Unavailable, match="the store has another layout now; restart this server"):
             store.write(count)
     execute(database, "UPDATE layout SET version = 99")
     for refused in (open_store, upgrade_store):
-        with pytest.raises(InputError, match="has layout 99; this version reads layout 14; install a newer one"):
+        with pytest.raises(InputError, match="has layout 99; this version reads layout 15; install a newer one"):
             refused(database)
 
 

@@ -12,7 +12,7 @@ def test_a_new_node_keeps_its_low_ids_and_an_earlier_release_refuses_its_folder(
     (tmp_path / "workloads").mkdir()
     record_user_ids(tmp_path)
     assert read_user_ids(tmp_path).find_base(16_381) + 65_535 < 2**31
-    assert (tmp_path / "layout").read_text() == "7\n"
+    assert (tmp_path / "layout").read_text() == "8\n"
 
 
 def test_a_node_that_has_run_keeps_the_ids_of_0_21_and_can_go_back(tmp_path):

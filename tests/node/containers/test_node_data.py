@@ -209,7 +209,7 @@ def test_a_new_version_has_as_long_to_become_healthy_as_a_first_start(here, orde
 def test_a_node_refuses_the_folder_of_a_later_release(here):
     node = here.add_node()
     node.folder.mkdir()
-    (node.folder / "layout").write_text("8\n")
+    (node.folder / "layout").write_text("9\n")
     here.nodes.remove(node)
     assert node.start_agent().process.wait(TIMEOUT) != 0
     assert "folder of a later version" in node.log.read_text()

@@ -21,7 +21,7 @@ def test_visitors_reach_an_open_port_and_apps_reach_each_other_until_they_are_de
         assert until(lambda: passes(peer, inside), "a datagram") == peer.getsockname()
     assert client.visit("git") == f"git sees {client.address()}"
     assert client.visit(server.address(), 3) == ""
-    assert (node.folder / "layout").read_text() == "7\n"
+    assert (node.folder / "layout").read_text() == "8\n"
 
     node.run("iptables", "-I", "INPUT", "-s", home.visitor.address, "-j", "REJECT")
     assert (home.visit(222), home.visit(222, here.laptop)) == ("", f"git sees {here.laptop.address}")
