@@ -13,6 +13,7 @@ from ... import drafts, rules
 from ...drafts.backups._folders import ADD_VOLUME, estimate_kept, require_kept_feature, require_root_size
 from ...drafts.backups._moving import start_replaced
 from ...drafts.backups._sizes import Sizes, fit_sizes
+from ...drafts.revisions._endings import list_done
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
@@ -276,7 +277,8 @@ class _Move:
         original = drafts.read_original(context.manager, context.customer.tid, context.keys, old.id, old.current.number)
         sites, warnings = drafts.move_sites(context.manager, old.current.sites, self.gateway)
         sizes = _get_sizes(context.find_app(old.id))  # its first snapshot can be newer than ``old``
-        return drafts.Copy(original, old.current.services.keys(), sites, sizes, keeps_networks=True), warnings
+        stopped = old.current.services.keys()
+        return drafts.Copy(original, stopped, sites, sizes, keeps_networks=True, done=list_done(old.reply)), warnings
 
     def _draft_preload(self, new: drafts.RevisionBase, snapshot_id: str, sizes: Sizes) -> drafts.Change:
         context = self.context

@@ -13,6 +13,7 @@ from ...models.replies import ReservationWithStatus
 from ...rules import Manifest, Restore, with_fields
 from ...rules.status._updates import find_way_back
 from ...signing import Key
+from ..revisions._endings import list_done
 from ._app_names import AppKey, find_app, identify_app
 from ._lineage import list_ancestors
 from ._originals import Original, find_repository, read_manifest, read_original
@@ -108,6 +109,15 @@ class RestoreSource:
     @cached_property
     def _manifest(self) -> Manifest:
         return fetch_manifest(self.repository, self.point.snapshot.snapshot_id)
+
+    def list_done(self) -> set[int]:
+        """Return the jobs that were done. Unless the snapshot is at hand and says so, those that are now count."""
+        with suppress(Unavailable):
+            if self.opened and self._manifest.done is not None:
+                return set(self._manifest.done)
+        if not self.point.reservation_id:
+            return set()
+        return list_done(self.manager.reservation_get(reservation_id=self.point.reservation_id, status=True))
 
     def _follows_failed_deploy(self) -> bool:
         """Return whether the snapshot is at hand, and says that the app did not run as it was signed."""

@@ -246,6 +246,7 @@ class App:
         """
         versions = self.versions
         images = {}
+        done = []
         for task in self._tasks:
             workload = task.workload
             if task.deletes or origin_of(workload) != self.origin:
@@ -253,12 +254,14 @@ class App:
             if version := versions.get(workload.gwid):
                 workload = workload.at(version.since)
             record = workload.load_record()
+            if record and record.is_done and not record.is_server:
+                done.append(parse_gwid(workload.gwid).workload_id)
             if record and record.image and record.image.digest:
                 images[parse_gwid(workload.gwid).workload_id] = record.image.digest
         revision = self.revision
         text = revision.text
         manifest = Manifest(self.origin.reservation_id, self.origin.tid, text.number, text.json, text.signature, images)
-        manifest = add_versions(manifest, revision.services, versions)
+        manifest = add_versions(replace(manifest, done=tuple(sorted(done))), revision.services, versions)
         if 0 < before <= manifest.listed_revision:  # its volumes or its backup container have changed already
             earlier = [version.revision for version in versions.values() if version.revision < before]
             return replace(manifest, running_revision=max(earlier, default=0))

@@ -132,6 +132,7 @@ class Manifest(msgspec.Struct, frozen=True):
     images: Mapping[int, str] = {}  # the digest of the image that each container ran, by workload id
     earlier: tuple[EarlierText, ...] = ()
     unstarted: tuple[int, ...] = ()  # the ids of the services in `json` that had never run
+    done: tuple[int, ...] | None = None  # the ids of the jobs that were done; None from nodes up to 0.22
     running_revision: int = 0  # an earlier one, if the whole app still ran as that says
     sizes: dict[str, int] = {}  # as in `Snapshot`
     kept: dict[str, dict[str, int]] = {}  # as in `Snapshot`

@@ -6,8 +6,10 @@ import time
 
 import pytest
 from support.machines.forks import COMMAND
+from support.machines.node_grids import application
 from support.machines.real_node import pool_of
 from support.machines.releases import install_release
+from support.machines.repositories import LOGIN, RestServer
 from support.waiting import until
 
 from workloadmanager.node._trials import plan_trial  # private: a real node needs minutes for these cases
@@ -167,6 +169,33 @@ def test_a_job_runs_once_and_a_server_comes_back_whenever_compose_would_start_it
     assert "it ended with code 0, but it has to keep running" in alice("up --yes", 1)
     until(lambda: shop.list_states() == {"web": "reverted", "seed": "done"}, "the end of both trials")
     assert shop.count_runs() == (8, 5)
+
+
+@pytest.mark.node
+@pytest.mark.long
+def test_a_job_does_not_run_again_after_a_restore_or_a_move(grid):
+    shop = Shop(grid).start()
+    here = shop.here
+    here.registry.push("restic/restic:0.18.1", application("restic"))
+    store = RestServer(here.add_host(9))
+    here.laptop.environment |= LOGIN
+    shop.alice(f"up --yes --backup {store.url('bucket')}")
+    shop.alice("backup now")
+    shop.alice("restore shop --yes")
+    assert shop.count_runs() == (2, 1)
+    other = here.add_node("--trial-time", "2", sizes=pool_of("1GiB")).start_agent()
+    here.wait_for_offers()
+    shop.alice(f"move shop --yes --node {other.node_id}")
+    assert (shop.count_runs(), shop.list_states()["seed"]) == ((1, 1), "done")
+    assert shop.alice("run shop/seed -- cat /rows/seeded").split() == ["run"]
+    shop.alice("up --yes")  # which names the images by their tags again
+    assert shop.count_runs() == (1, 1)
+    shop.alice("backup now shop")
+    shop.alice("restore shop --name copy --yes")
+    shop.alice("start copy --yes")
+    assert shop.alice("exec copy/web -- cat /rows/seeded").split() == ["run"]
+    shop.alice("start copy/seed --yes")
+    assert shop.alice("exec copy/web -- cat /rows/seeded").split() == ["run", "run"]
 
 
 @pytest.mark.node
