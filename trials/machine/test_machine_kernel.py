@@ -128,7 +128,7 @@ def test_that_postgresql_stays_confined_checkpoints_and_stops_cleanly(machine, a
     alice.type("restart", "hardened/db")
     wait_for_hardened(machine, alice)
     assert read_last_end_of_postgresql(alice, "hardened") == "shut down"
-    alice.type("down", "-v", "--delete-data", "all", "hardened", "--volumes", "--yes")
+    alice.type("down", "hardened", "--volumes", "--yes")
 
 
 def test_the_doctors_container_can_signal_its_program(machine):
@@ -141,7 +141,7 @@ def test_after_that_boot_an_app_has_its_single_file_and_sees_what_the_server_dro
     assert len(alice.type("exec", "films/web", "--", "cat", "/starts.db").split()) > 1
     alice.type("exec", "films/web", "--", "touch", "/media/written")
     assert machine.run(f"stat --format %u {MEDIA}/written") == "1000"
-    alice.type("down", "-v", "--delete-data", "all", "films", "--volumes", "--delete-data", "all", "--yes")
+    alice.type("down", "films", "--volumes", "--delete-data", "all", "--yes")
 
 
 def test_after_that_boot_a_neighbour_and_a_visitor_read_a_file_on_mergerfs_until_a_ban(around, machine, alice):
@@ -153,7 +153,7 @@ def test_after_that_boot_a_neighbour_and_a_visitor_read_a_file_on_mergerfs_until
     machine.run(f"iptables --insert INPUT --source {around.visitor.address} -p tcp --dport 8080 --jump REJECT")
     assert (around.visit(url), alice.fetch(url)) == ("", "a book")
     for name in ("library", "reader"):
-        alice.type("down", "-v", "--delete-data", "all", name, "--volumes", "--delete-data", "all", "--yes")
+        alice.type("down", name, "--volumes", "--delete-data", "all", "--yes")
     machine.wait_for(lambda: not machine.run("pgrep -x bindfs", check=False), "the end of bindfs")
 
 
@@ -187,7 +187,7 @@ def test_a_volume_grows_while_it_is_in_use(machine, alice):
 def test_a_program_that_runs_out_of_memory_is_said_to(machine, alice):
     alice.type("up", LIMITED, *SIGNED, "--profile", "hungry", "--no-access", status=None)
     machine.wait_for(lambda: "it ran out of memory" in alice.type("ps", "limited"), "the failure of eats")
-    alice.type("down", "-v", "--delete-data", "all", LIMITED, "--volumes", "--yes")
+    alice.type("down", LIMITED, "--volumes", "--yes")
 
 
 def test_a_power_cut_during_the_pause_of_a_backup_loses_no_row(around, machine, alice):
