@@ -1,6 +1,12 @@
 """What `up` does about programs that end: it runs servers again, and lets earlier containers keep their policies."""
 
+from contextlib import suppress
+
+from ..errors import PermissionDenied
+from ..models.manager import Manager
+from ..models.node_lookup import look_up_nodes
 from ..rules.hosting._build_record import BuildRecord
+from ..rules.reservation._options import RESTARTS_FEATURE
 from ._plan import Plan
 from .compose import Project
 from .finishing._secret_digests import Entry
@@ -15,6 +21,21 @@ def is_same_container(new: Entry, old: Entry) -> bool:
     """Return whether two versions differ at most in whether they run, so that the node keeps the files of one."""
     run_state = dict.fromkeys(_RUN_STATE)
     return Entry(new.fields, new.options | run_state).orders() == Entry(old.fields, old.options | run_state).orders()
+
+
+def leave_default_to_other_nodes(manager: Manager, made: Plan) -> None:
+    """Let a node of another maker apply its own default, as no Compose file asks for ``unless-done`` itself.
+
+    The nodes of this package name their architecture. For one that lacks the feature, the server names the upgrade.
+    """
+    node_ids = {fields["workload_id"]: fields["node_id"] for fields in made.data["containers"]}
+    defaulted = [options for options in made.data.get("options", ()) if options.get("restart") == "unless-done"]
+    with suppress(PermissionDenied):  # a customer who is not logged in
+        nodes = look_up_nodes(manager, (node_ids[options["workload_id"]] for options in defaulted))
+        for options in defaulted:
+            node = nodes.get(node_ids[options["workload_id"]])
+            if node and not node.architecture and RESTARTS_FEATURE not in node.features:
+                del options["restart"]
 
 
 def keep_earlier_policies(made: Plan, present: RevisionBase, project: Project) -> None:

@@ -39,7 +39,7 @@ def order_as_before(shop):
             options.public.pop(name, None)
         return options
 
-    shop.offer("options", "change", "stop", restarts=False)
+    shop.offer("options", "change", "stop", "filled", restarts=False, architecture="amd64")
     with patch.object(Service, "options", without_policies), patch.object(BuildRecord, "as_labels", return_value={}):
         shop.up()
 
@@ -58,8 +58,16 @@ def test_each_service_gets_the_policy_that_compose_gives_it(shop):
     assert shop.options("web").optional == ("seed",)
 
 
-def test_a_new_app_is_refused_with_the_upgrade_if_no_node_knows_the_policies(shop):
+def test_a_node_of_another_maker_takes_a_file_that_names_no_policy(shop):
     shop.offer("options", "change", "stop", restarts=False)
+    shop.write("services: {web: {image: nginx}}")
+    shop.up()
+    assert "restart" not in shop.runs["web"]["options"]
+    assert "Nothing differs" in shop.up().out
+
+
+def test_a_new_app_is_refused_with_the_upgrade_if_no_node_knows_the_policies(shop):
+    shop.offer("options", "change", "stop", "filled", restarts=False, architecture="amd64")
     assert "its farmer has to upgrade it" in shop.up(status=1).err
 
 
