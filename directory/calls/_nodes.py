@@ -259,6 +259,7 @@ class NodesOffer(_NodeCall):
     owner_id = (I)       # the user whose apps can mount its shared folders
     shares = (LS)        # those folders; only that user is told them, and only if none has over 255 characters
     unwritable = (dict)  # the cause for each path in them to which no app can write; empty for a writable one below
+    version = (S)        # of workloadmanager, if the node runs it; one before 0.22 gets nothing new
     ```
     """
 
@@ -283,6 +284,7 @@ class NodesOffer(_NodeCall):
         owner_id: int = 0,
         shares: list[str] | None = None,
         unwritable: dict[str, Any] | None = None,
+        version: str = "",
     ) -> Future[object]:
         node_id = acting_node(self._caller, node_id)
         images = images or []
@@ -291,11 +293,12 @@ class NodesOffer(_NodeCall):
         warnings = warnings or []
         problems = [*offer_problems(kinds, images), *feature_problems(features, root_size, architecture, registries)]
         problems += report_problems(bandwidth, boot_id, warnings)
+        problems += value_problems("version", version, "version")
         problems += pool_problems(pool) if pool else ()
         refuse([*problems, *service_problems(gateway, name_price, ssh_port)])
         lists = {"kinds": kinds, "images": images, "features": features, "registries": registries, "warnings": warnings}
         offer: dict[str, object] = {name: tuple(dict.fromkeys(listed)) for name, listed in lists.items()}
-        offer |= {"public_ip6": public_ip6, "root_size": root_size, "architecture": architecture}
+        offer |= {"public_ip6": public_ip6, "root_size": root_size, "architecture": architecture, "version": version}
         offer |= {"gateway": gateway, "name_price": name_price, "ssh_port": ssh_port, "bandwidth": bandwidth}
         if any(value_problems("shares", shares, "shares")):  # a path that is too long must not cost a node its offer
             owner_id = 0

@@ -151,7 +151,7 @@ class Gateways:
             reason = "is in a farm that refuses you"
         elif not node.approved or node.paused:
             reason = "takes no new reservations, as its farmer paused it" if node.approved else "is not approved"
-        elif is_outdated(node.architecture, node.features):
+        elif is_outdated(node):
             reason = "takes no new reservations until its farmer upgrades it"
         elif not (gateway_hosts(entry := self._entry(node.node_id)) and sealed(entry, "")):
             reason = "has no address or no key, so no other node can connect to it"

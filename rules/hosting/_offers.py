@@ -1,9 +1,11 @@
 """What nodes offer, and which workloads they therefore refuse (``docs/reference/directory.md``)."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 import msgspec
 
+from ...common.versions import is_too_old
 from ...errors import Problem
 from ...models.documents import Container
 from ..reservation._case import WorkloadRef
@@ -12,6 +14,9 @@ from ..reservation._options import FILLED_FEATURE, OPTION_FEATURES
 from ..status._pools import Pool
 from ._registries import may_pull_from, registry_of
 from ._uploads import UPLOAD_FEATURE, is_uploaded
+
+if TYPE_CHECKING:
+    from ...models.replies import FoundNode
 
 IMAGES = ("docker", "flist")
 """The forms of the address of an image: ``docker`` begins with ``docker://``, ``flist`` is any other."""
@@ -46,6 +51,7 @@ class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
     owner_id: int = 0  # the user who gets its shared folders, and who alone may learn of them; 0 if it does not say
     shares: tuple[str, ...] = ()  # those folders
     unwritable: tuple[tuple[str, str], ...] = ()  # paths in them, each with the cause for which no app can write there
+    version: str = ""  # of this package on the node; empty if it does not say
 
     @property
     def offer(self) -> str:
@@ -156,17 +162,21 @@ def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, A
             yield Problem(f"on node {node_id!r} it cannot find containers by name; {advice}", ref.node_path(0))
 
 
-def is_outdated(architecture: str, features: Collection[str]) -> bool:
-    """Return whether an offer is that of a real node before version 0.22. Other nodes name no architecture."""
-    return bool(architecture) and "options" in features and FILLED_FEATURE not in features
+def is_outdated(node: "Availability | FoundNode") -> bool:
+    """Return whether a node is too old for new orders.
+
+    Up to 0.22, nodes say no version. Those of this package name an architecture, and have ``filled`` from 0.22 on.
+    """
+    if node.version:
+        return is_too_old(node.version)
+    return bool(node.architecture) and "options" in node.features and FILLED_FEATURE not in node.features
 
 
 def check_versions(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
     """Check that no node of a new text is outdated. Such a node goes on with what it has, and gets nothing new."""
     paths = {node_id: ref.node_path(index) for ref in workloads for index, node_id in enumerate(ref.node_ids)}
     for node_id, path in paths.items():
-        node = nodes.get(node_id, AVAILABLE)
-        if is_outdated(node.architecture, node.features):
+        if is_outdated(nodes.get(node_id, AVAILABLE)):
             yield Problem(f"node {node_id!r} gets no orders and no changes until its farmer upgrades it", path)
 
 

@@ -36,6 +36,7 @@ def print_node(session: Session, node: NodeEntry) -> None:
         "waits": not found.approved,
         "features": found.features,
         "architecture": found.architecture,
+        "version": found.version,
         "registries": found.registries,
         "gateway": found.gateway,
         "name_price": found.name_price,
@@ -50,6 +51,7 @@ def print_node(session: Session, node: NodeEntry) -> None:
     session.result({"name": found.name, **schema.to_dict(node), **offer, "paused": found.paused}, text)
     if found.kinds:
         session.note(f"It runs {_describe_offer(found)}{found.architecture and f', on {found.architecture}'}.")
+    _note_version(session, found)
     if found.features:
         session.note(f"Its features are {', '.join(found.features)}.")
     if found.gateway:
@@ -74,6 +76,15 @@ def print_node(session: Session, node: NodeEntry) -> None:
         return
     if session.may_act_as(f"user:{manager.directory.get_farm(node.farm_id).threebot_id}"):
         session.next_step(f"node {'resume' if found.approved else 'approve'} {quote(found.name or node.node_id)}")
+
+
+def _note_version(session: Session, found: FoundNode) -> None:
+    from ....rules.hosting._offers import is_outdated
+
+    if is_outdated(found):
+        session.note("It gets no reservations and no revisions until its farmer upgrades it.")
+    elif found.version:
+        session.note(f"It has version {printable(found.version)}.")
 
 
 def _note_sources(session: Session, found: FoundNode) -> None:

@@ -46,6 +46,15 @@ def test_a_real_node_before_0_22_keeps_what_it_has_and_gets_nothing_new(new_worl
     new_world.register(disk(new_world, 2))
 
 
+@pytest.mark.parametrize("version", ["0.22.0", "0.23.0.dev1", "0.100.0", "1.0"])
+def test_a_node_that_says_its_version_is_judged_by_that_and_not_by_its_features(new_world, version):
+    offer(new_world, new_world.north, features=["options", "filled"], architecture="amd64", version="0.9.0")
+    assert "until its farmer upgrades it" in str(problems_of(new_world, disk(new_world, 1)))
+    offer(new_world, new_world.north, features=["options"], architecture="amd64", version=version)
+    new_world.register(disk(new_world, 1))
+    assert [node.version for node in new_world.manager.nodes_find(features=["options"]).nodes] == [version]
+
+
 def test_a_node_is_found_with_its_offer_until_it_makes_another(new_world):
     more = {"features": ["options", "later"], "root_size": 2, "architecture": "arm64", "registries": ["10.0.0.5:5000"]}
     offer(new_world, new_world.north, **more)
