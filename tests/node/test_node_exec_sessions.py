@@ -157,6 +157,7 @@ def test_a_thousand_failing_and_a_hundred_hanging_health_checks_leave_nothing_be
     assert list_processes(node) == []
 
 
+@pytest.mark.usefixtures("earlier_server")
 def test_an_upgrade_removes_the_sessions_that_have_filled_the_space_for_images_and_restarts_nothing(grid, tmp_path):
     here = grid(0)
     node = add_node(here)

@@ -4,10 +4,11 @@ import pytest
 from support.machines.forks import COMMAND
 from support.machines.images import busybox
 from support.machines.node_grids import application
-from support.machines.real_node import Revisions, sealed
+from support.machines.real_node import Revisions
 from support.machines.releases import install_release
 from support.waiting import until
 
+import workloadmanager
 from workloadmanager.errors import InputError
 from workloadmanager.signing import seal
 
@@ -20,7 +21,7 @@ LOOK = "cat /note /etc/debian_version /etc/issue /etc/moved; stat -c '%a %u %s' 
 
 
 @pytest.fixture
-def released(tmp_path):
+def released(tmp_path, earlier_server):  # noqa: ARG001 - it has to be there
     """The command ``workloadmanager`` of the release, with the libraries of today."""
     return install_release(RELEASE, tmp_path)
 
@@ -40,20 +41,54 @@ def upgrade(here):
     (node,) = here.nodes
     node.program = COMMAND
     node.restart_agent("--image-space", "2GiB", "--trial-time", "1")
-    until(lambda: here.world.manager.nodes_find(features=["stop"]).nodes, "the new offer")
+    until(lambda: here.world.manager.nodes_find().nodes[0].version == workloadmanager.__version__, "the new offer")
 
 
 @pytest.mark.long
-def test_the_released_node_runs_reservations_of_the_new_server_and_gets_none_that_it_cannot_do(here):
-    (node,) = here.nodes
-    shop = here.container(node, flist=here.registry.push("example/shop:1", busybox({"/srv/index.html": "open"})))
-    with pytest.raises(InputError, match="options"):
-        here.order(networks=[here.network(node)], containers=[{**shop, "options": sealed(node, command=["true"])}])
-    reservation = here.wait(here.order(networks=[here.network(node)], containers=[shop]))
-    here.connect_laptop()
-    assert until(lambda: here.laptop.fetch("http://10.10.1.2"), "the page") == "open"
-    here.delete(reservation)
-    assert node.run("podman", "ps", "--all", "--quiet") == ""
+def test_a_node_of_0_21_keeps_its_app_at_the_new_server_and_gets_changes_after_its_own_upgrade(
+    grid, tmp_path, earlier_server
+):
+    here = grid(0)
+    node = here.add_node("--trial-time", "1")
+    node.program = install_release("16fa12a0", tmp_path)
+    node.start_agent()
+    here.wait_for_offers()
+    volume = {"node_id": node.node_id, "size": 1}
+    spare = here.wait(here.order(volumes=[volume]))
+    app = Revisions(here, here.wait(here.order(networks=[here.network(node)], containers=[here.container(node)])))
+    before = node.podman("ps", "--format", "{{.Pid}}")
+
+    earlier_server()
+    node.restart_agent()
+    until(lambda: not here.world.manager.nodes_find().nodes[0].version, "its offer at the new server")
+    change = {2: {"environment": {"VERSION": "2"}}}
+    with pytest.raises(InputError, match="until its farmer upgrades it"):
+        here.order(volumes=[volume])
+    with pytest.raises(InputError, match="until its farmer upgrades it"):
+        app.run(change)
+    here.delete(spare)
+    assert node.podman("ps", "--format", "{{.Pid}}") == before
+
+    upgrade(here)
+    assert node.podman("ps", "--format", "{{.Pid}}") == before
+    assert app.run(change) == "ok"
+
+
+@pytest.mark.long
+def test_a_node_of_0_22_says_no_version_and_gets_orders_and_changes(grid, tmp_path):
+    here = grid(0)
+    node = here.add_node("--trial-time", "1")
+    node.program = install_release("a015e944", tmp_path)
+    node.start_agent()
+    here.accept_alice()
+    here.wait_for_offers()
+    here.give_laptop_to_alice()
+    assert here.world.manager.nodes_find().nodes[0].version == ""
+    for word in ("first", "second"):
+        service = f"{{image: 'busybox:1', restart: always, environment: [WORD={word}]}}"
+        (here.laptop.home / "compose.yaml").write_text(f"name: choir\nservices: {{web: {service}}}")
+        here.type_as_alice("up --yes")
+        assert here.type_as_alice("exec web -- sh -c 'echo $WORD'").strip() == word
 
 
 def guestbook_with_database(here):
@@ -181,18 +216,19 @@ def test_what_was_co_signed_before_there_was_a_shell_gets_one_only_with_a_co_sig
     upgrade(here)
 
     def type_tool(words):
-        return here.laptop.run("sh", "-c", f"workloadmanager workload {words} --key ./alice.seed 2>&1", check=False)
+        return here.laptop.run("sh", "-c", f"workloadmanager {words} 2>&1", check=False)
 
-    until(lambda: "memory" in type_tool("usage 1-2"), "the tools")
-    assert "need their consent" in type_tool("exec 1-2 whoami")
+    until(lambda: "memory" in type_tool("workload usage 1-2 --key ./alice.seed"), "the tools")
+    assert "need their consent" in type_tool("exec --key ./alice.seed 1-2 whoami")
     app = Revisions(here, reservation)
     app.change(app.edited(2, environment={"VERSION": "2"}))
     app.answer("change", world.bob)
     here.wait(reservation)
-    assert type_tool("exec 1-2 whoami") == "root"
+    assert type_tool("exec --key ./alice.seed 1-2 whoami") == "root"
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("earlier_server")
 def test_a_container_of_release_0_9_runs_on_and_its_kept_folder_moves_to_a_volume_above_it(grid, tmp_path):
     here = grid(0)
     node = here.add_node()

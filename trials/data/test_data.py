@@ -11,9 +11,9 @@ from data.sources import FormCustomer, OrderFileCustomer, ProgramCustomer
 from data.tree import SharedTree
 from support.machines.node_grids import grid, podman
 from support.machines.real_node import SMALL, pool_of
-from support.machines.releases import install_release
+from support.machines.releases import earlier_server, install_release
 
-__all__ = ["grid", "podman"]
+__all__ = ["earlier_server", "grid", "podman"]
 
 NODE = ("--trial-time", "2")
 CUSTOMERS = (ComposeCustomer, OrderFileCustomer, FormCustomer, ProgramCustomer, ComposeCustomer, ComposeCustomer)
@@ -162,6 +162,7 @@ def take_a_volume_out_again(alice):
         take_a_volume_out_again,
     ],
 )
+@pytest.mark.usefixtures("earlier_server")
 def test_the_trial_finds_the_losses_of_a_node_of_release_0_9(grid, tmp_path, steps):
     here = grid(0)
     node = here.add_node(*NODE)
@@ -185,6 +186,7 @@ def test_the_trial_finds_the_losses_of_a_node_of_release_0_9(grid, tmp_path, ste
         ("step_server_forgets_a_neighbour", "the letter of reservation 2 is erased"),
     ],
 )
+@pytest.mark.usefixtures("earlier_server")
 def test_the_trial_finds_the_zeros_and_the_reused_ids_of_release_0_17(grid, tmp_path, step, finding):
     here = grid(0)
     released = install_release("cf7ea1ae", tmp_path)
@@ -214,6 +216,7 @@ def test_the_trial_finds_the_zeros_and_the_reused_ids_of_release_0_17(grid, tmp_
         (mishaps.deploy_a_typo, True, "1/writer failed: it ended with code 3"),
     ],
 )
+@pytest.mark.usefixtures("earlier_server")
 def test_the_trial_finds_the_lasting_harm_of_mishaps_in_release_0_18(grid, tmp_path, mishap, loses_grid, finding):
     here = grid(0)
     released = install_release("b86d8ad1", tmp_path)
@@ -237,6 +240,7 @@ def test_the_trial_finds_the_lasting_harm_of_mishaps_in_release_0_18(grid, tmp_p
         (ComposeCustomer.step_exit_once_after_a_stop, "one exit has left it stopped"),
     ],
 )
+@pytest.mark.usefixtures("earlier_server")
 def test_the_trial_finds_what_the_rollbacks_of_release_0_19_break(grid, tmp_path, step, finding):
     here = grid(0)
     node = here.add_node(*NODE)
@@ -260,6 +264,7 @@ def test_the_trial_finds_what_the_rollbacks_of_release_0_19_break(grid, tmp_path
         (ComposeCustomer.step_take_a_shared_folder_to_another_node, "lets the app go on without its share"),
     ],
 )
+@pytest.mark.usefixtures("earlier_server")
 def test_the_trial_finds_the_holes_in_the_safety_net_of_release_0_20(grid, tmp_path, step, finding):
     here = grid(0)
     released = install_release("4c489b43", tmp_path)

@@ -148,6 +148,7 @@ def test_an_update_in_a_full_pool_leaves_the_app_running_and_works_once_there_is
     assert "new" in apps.inside("ls /")
 
 
+@pytest.mark.usefixtures("earlier_server")
 def test_a_live_node_of_0_19_with_a_full_pool_backs_up_again_after_its_upgrade(grid, tmp_path):
     apps = Neighbours(grid(0), install_release("96b84eb8", tmp_path))
     apps.add_backups()

@@ -76,6 +76,7 @@ def test_two_containers_reach_the_limit_together_and_the_node_can_still_delete_t
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("earlier_server")
 def test_a_container_that_0_19_has_started_gets_the_limit_without_a_restart(here, tmp_path):
     (node,) = here.nodes
     current = node.program

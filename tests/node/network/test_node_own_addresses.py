@@ -31,6 +31,7 @@ def test_a_running_app_makes_way_for_a_resolver_and_for_neighbours(grid):
 
 @pytest.mark.long
 @pytest.mark.parametrize("collides", [False, True])
+@pytest.mark.usefixtures("earlier_server")
 def test_an_upgraded_gateway_keeps_its_app_running_and_changes_only_addresses_that_collide(grid, tmp_path, collides):
     def visit():
         return public.visitor.fetch("https://choir.gw.example/etc/passwd", "--fail", "--max-time", "3")

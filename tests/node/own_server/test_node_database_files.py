@@ -367,6 +367,7 @@ def test_a_job_that_a_service_waits_for_sees_its_rows_and_a_full_pool_still_lets
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("earlier_server")
 def test_the_logs_of_containers_that_0_20_has_started_or_stopped_count_after_its_upgrade(grid, tmp_path):
     notes = Notes(grid(0), program=install_release("4c489b43", tmp_path))
     notes.describe("runs")
@@ -459,6 +460,7 @@ def test_a_service_comes_back_with_its_rows_after_a_job_that_changes_alone_fails
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("earlier_server")
 def test_the_log_of_a_shared_file_of_0_21_survives_updates_that_succeed_or_fail_a_stop_and_a_new_name(grid, tmp_path):
     released = install_release("16fa12a0", tmp_path)
     notes, share = make_sharing_notes(grid(0), POOL, "--trial-time", "5", program=released)

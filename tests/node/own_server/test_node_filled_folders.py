@@ -381,6 +381,7 @@ def test_an_app_of_0_21_keeps_its_data_if_the_agent_is_killed_halfway(grid, tmp_
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("earlier_server")
 def test_a_folder_of_0_21_that_was_copied_into_a_volume_gets_one_of_its_own(grid, tmp_path):
     app = App(grid(0), tmp_path)
     app.put(settings=1, state=1)
@@ -397,6 +398,7 @@ def test_a_folder_of_0_21_that_was_copied_into_a_volume_gets_one_of_its_own(grid
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("earlier_server")
 def test_a_rented_app_of_0_21_pays_for_a_volume_only_when_she_asks_and_then_keeps_its_data(grid, tmp_path):
     app = App(grid(0), tmp_path, sizes=DISKS)
     world = app.grid.world

@@ -206,6 +206,7 @@ def test_a_new_node_works_with_a_newer_bindfs_and_notices_its_end(server):
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("earlier_server")
 def test_a_node_of_0_21_keeps_its_owners_and_mirrors_and_says_that_a_newer_bindfs_does_not_take_them(grid, tmp_path):
     def list_owners():
         return server.node.run("sh", "-c", "find node/pool -name 'kept*' -printf '%p %U:%G %m\\n' | sort")
@@ -220,7 +221,6 @@ def test_a_node_of_0_21_keeps_its_owners_and_mirrors_and_says_that_a_newer_bindf
     restart_service(server, "web")
     assert server.inside("web", "touch /files/new /tv/new; stat -c %u:%g /files/kept*").split() == ["0:0", "33:34"]
     assert (list_owners(), server.find_processes(BINDFS)) == (owners, mirror)
-    assert (server.node.folder / "layout").read_text() == "5\n"
 
     upgrade_bindfs(server)
     await_cause(server, "ids_refused")
@@ -264,6 +264,7 @@ def test_two_services_never_write_through_two_mounts_when_mergerfs_is_mounted_ov
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("earlier_server")
 def test_a_mirror_of_0_21_is_lost_when_mergerfs_is_mounted_again(grid, tmp_path):
     server = start_released_server(grid, tmp_path)
     server.restart()
@@ -335,6 +336,7 @@ def test_a_file_system_that_turns_root_away_is_refused_by_a_dry_run_and_can_be_r
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("earlier_server")
 def test_a_read_only_share_of_0_20_works_without_bindfs_and_gets_its_owners_with_it(grid, tmp_path):
     require_programs("mergerfs", "bindfs")
     server = Server(grid(0), install_release("4c489b43", tmp_path))

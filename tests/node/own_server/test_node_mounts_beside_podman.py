@@ -281,6 +281,7 @@ def test_all_that_podman_keeps_stays_through_an_update_a_rollback_a_restore_and_
     assert [file.name for file in both.share.iterdir()] == ["new"]
 
 
+@pytest.mark.usefixtures("earlier_server")
 def test_the_comparison_finds_what_release_0_21_loses(grid, tmp_path):
     here = grid(0)
     released = install_release("16fa12a0", tmp_path)

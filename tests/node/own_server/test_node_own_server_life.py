@@ -93,6 +93,7 @@ def test_it_keeps_its_files_through_a_rollback_a_restore_a_full_pool_a_lost_pool
     assert look() == expected.replace("first", "second")
 
 
+@pytest.mark.usefixtures("earlier_server")
 def test_an_app_keeps_its_owners_when_it_moves_from_a_node_of_0_21_to_one_with_other_ids(grid, tmp_path):
     def inside(script):
         return servers.type(f"exec choir/web -- sh -ec {shlex.quote(script)}")
@@ -114,6 +115,7 @@ def test_an_app_keeps_its_owners_when_it_moves_from_a_node_of_0_21_to_one_with_o
     assert inside(LIST_FILES) == expected
 
 
+@pytest.mark.usefixtures("earlier_server")
 def test_a_live_node_of_0_18_beside_docker_takes_an_app_that_moves_in_once_it_is_upgraded(grid, tmp_path):
     def look(app):
         script = f"cat /site/song; cut -d ' ' -f 22 /proc/1/stat; timeout 2 wget -qO- {site.address}"
@@ -140,7 +142,7 @@ def test_a_live_node_of_0_18_beside_docker_takes_an_app_that_moves_in_once_it_is
     old.start("web", "library/busybox:1", "-vsite:/site", command=("sleep", "9999"))
     old.inside("web", "echo la > /site/song")
     old.kill()
-    assert "needs version 0.19" in alice("up --from-docker --yes", 1)
+    assert "moving in from Docker" in alice("up --from-docker --yes", 1)
 
     node.program = current
     node.options = [*node.options[: node.options.index("--root-size")], *pool_of("1GiB"), "--open-firewall"]

@@ -174,6 +174,7 @@ def test_after_a_power_cut_during_the_pause_the_app_has_its_data_in_a_larger_poo
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("earlier_server")
 def test_a_live_node_of_0_18_gets_a_pool_beside_its_disks_and_that_version_then_refuses_its_folder(grid, tmp_path):
     released = install_release("b86d8ad1", tmp_path)
     here = prepare_grid(grid, program=released)

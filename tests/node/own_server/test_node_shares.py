@@ -213,6 +213,7 @@ def test_three_services_of_docker_on_one_folder_move_in_and_leave_it_in_place(se
 
 @pytest.mark.node
 @pytest.mark.long
+@pytest.mark.usefixtures("earlier_server")
 def test_a_live_node_of_0_19_keeps_its_volumes_and_gets_shares_and_single_files_by_its_upgrade(grid, tmp_path):
     server = Server(grid(0), install_release("96b84eb8", tmp_path))
     server.write(web=["/srv/pictures:/pictures"])

@@ -98,6 +98,7 @@ def test_run_reaches_a_shared_network_before_the_first_start_and_after_a_stop(gr
     assert visit(here, node) == ""
 
 
+@pytest.mark.usefixtures("earlier_server")
 def test_apps_of_0_20_whose_files_name_ports_and_networks_are_unchanged_until_she_gives_the_flags(grid, tmp_path):
     here = grid(0)
     node = add_own_node(here)
@@ -110,8 +111,6 @@ def test_apps_of_0_20_whose_files_name_ports_and_networks_are_unchanged_until_sh
         here.type_as_alice(f"up {name}.yaml --yes")
     del here.laptop.environment["PYTHONPATH"]
     processes = node.run("pgrep", "httpd")
-    assert "version 0.21" in here.type_as_alice("up wiki.yaml --yes --open wiki", 1)
-    assert "upgrade" in here.type_as_alice("up wiki.yaml --yes --join backend", 1)
 
     node.kill_agent()
     node.program = current

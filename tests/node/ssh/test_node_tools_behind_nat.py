@@ -76,9 +76,10 @@ def test_an_ordinary_user_exports_a_database_orders_again_and_imports_every_row(
     assert laptop.run("wg", "show", "interfaces") == ""
 
     typed("workload export choir/db /etc/postgresql-common etc.tar --key ./alice.seed")
-    for tool in ("logs", "exec", "restart", "export {} /etc", "import {} /srv etc.tar", "usage", "forward {} 5432"):
-        line = tool.format("2/db") if "{}" in tool else f"{tool} 2/db"
-        assert "not the key of the customer" in typed(f"workload {line} --key ./bob.seed", 1)
+    for tool in ("export 2/db /etc", "import 2/db /srv etc.tar", "usage 2/db", "forward 2/db 5432"):
+        assert "not the key of the customer" in typed(f"workload {tool} --key ./bob.seed", 1)
+    for verb in ("logs", "exec", "restart"):
+        assert "not the key of the customer" in typed(f"{verb} 2/db --key ./bob.seed", 1)
 
     data = world.call("reservation_get", reservation_id=2).data_reservation
     (network,), (container,) = data.networks, data.containers
