@@ -78,7 +78,7 @@ def test_a_folder_that_became_a_volume_stays_one_whatever_appears_in_it(shop):
         out = shop.up().out
         assert "./data stays the volume data.folder" in out
         assert "Nothing differs" in out
-    shop.run("down -v --yes --key alice")
+    shop.run("down -v --delete-data all --yes --key alice")
 
 
 def test_a_copied_folder_that_a_computer_lacks_does_not_become_a_volume(shop):
