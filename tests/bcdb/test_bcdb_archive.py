@@ -66,7 +66,7 @@ def test_an_archive_makes_the_same_store_again(filled, other):
     archive = archive_of(filled)
     header, *entries, end = msgpack.Unpacker(io.BytesIO(archive))
     kinds = [each[0] for each in entries]
-    assert header == ["workloadmanager.bcdb", 1, 16]
+    assert header == ["workloadmanager.bcdb", 1, 17]
     assert list(dict.fromkeys(kinds)) == ["reservation", "history", "pending", "signature", "counter", "document"]
     assert end[:2] == ["end", {kind: kinds.count(kind) for kind in kinds}]
     assert other.load(io.BytesIO(archive)) == 14
@@ -150,7 +150,7 @@ CONTRADICTS = "contradicts itself: "
     ("objects", "says"),
     [
         ([["workloadmanager.bcdb", 2, 3]], "format 2 and layout 3; this version reads format 1 and layouts up to 17"),
-        ([["workloadmanager.bcdb", 1, 17]], "format 1 and layout 17"),
+        ([["workloadmanager.bcdb", 1, 18]], "format 1 and layout 18"),
         ([["something else", 1, 3]], "not an archive"),
         ([{"name": "workloadmanager.bcdb"}], "not an archive"),
         ([HEADER, ["unknown", 1]], NO_ENTRY),

@@ -15,7 +15,7 @@ def test_a_new_node_keeps_its_low_ids_and_an_earlier_release_refuses_its_folder(
     assert (tmp_path / "layout").read_text() == "8\n"
 
 
-def test_a_node_that_has_run_keeps_the_ids_of_0_21_and_can_go_back(tmp_path):
+def test_a_node_that_has_run_keeps_the_ids_of_0_21(tmp_path):
     (tmp_path / "workloads").mkdir()
     record_user_ids(tmp_path)
     (tmp_path / "workloads").rmdir()
@@ -23,7 +23,7 @@ def test_a_node_that_has_run_keeps_the_ids_of_0_21_and_can_go_back(tmp_path):
     for customer in (1, 16_382, 32_766, 32_768):
         base = 2**31 + 65_536 * (customer % 32_767)
         assert (ids.find_base(customer), ids.find_zdb_user(customer)) == (base, base // 2)
-    assert int((tmp_path / "layout").read_text()) == 7
+    assert int((tmp_path / "layout").read_text()) == 8
 
 
 @pytest.mark.parametrize("folder", ["new", "workloads"])

@@ -23,4 +23,4 @@ def test_a_service_gets_it_and_earlier_versions_then_refuse_the_archives_of_the_
     assert "Nothing differs" in shop.up().out
     archive = io.BytesIO()
     shop.manager.store.export(archive)
-    assert next(msgpack.Unpacker(io.BytesIO(archive.getvalue())))[2] == 16
+    assert next(msgpack.Unpacker(io.BytesIO(archive.getvalue())))[2] == 17

@@ -12,7 +12,6 @@ from unittest.mock import patch
 import pytest
 from platformdirs import user_cache_path
 
-from workloadmanager.common.versions import OLDEST_VERSION
 from workloadmanager.directory.calls._nodes import NodesOffer
 
 _REPOSITORY = Path(__file__).resolve().parents[3]
@@ -23,13 +22,16 @@ _unpacked = {}  # by commit; a later test finds the release compiled there
 
 @pytest.fixture
 def earlier_server():
-    """Lets the test's server take orders for nodes before 0.22, as theirs did. Calling it ends that, for new offers."""
+    """Lets nodes before 0.22 get orders as in their time, by passing them off as those of another maker.
+
+    Calling it ends that, for new offers.
+    """
     store_offer = NodesOffer.nodes_offer
 
-    def take_for_recent(self, *, version="", **offer):
-        return store_offer(self, version=version or OLDEST_VERSION, **offer)
+    def disguise(self, *, version="", architecture="", **offer):
+        return store_offer(self, version=version, architecture=architecture if version else "", **offer)
 
-    stand_in = patch.object(NodesOffer, "nodes_offer", take_for_recent)
+    stand_in = patch.object(NodesOffer, "nodes_offer", disguise)
     stand_in.start()
     yield stand_in.stop
     stand_in.stop()
