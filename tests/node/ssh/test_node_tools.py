@@ -49,7 +49,8 @@ def here(shared_grid):
 def start(here, verb, *argv, **how):
     """Start a command of alice."""
     how = PIPES | how
-    return start_command(here.laptop, COMMAND, ("workload", verb, "--key", "./alice.seed", *argv), **how)
+    command = (verb,) if verb in ("exec", "logs", "restart") else ("workload", verb)
+    return start_command(here.laptop, COMMAND, (*command, "--key", "./alice.seed", *argv), **how)
 
 
 def typed(here, *argv, stdin=b""):
@@ -118,7 +119,7 @@ def test_a_command_gets_stdin_keeps_its_streams_apart_and_returns_its_status(her
         here, "exec", "1/web", "--", "sh", "-c", "cat; echo $0 >&2; exit 7", "a 'b' ü", stdin=noise
     )
     assert (status, out == noise, err) == (7, True, "a 'b' ü\n")
-    assert typed(here, "exec", "1-3", "--user", "1000:5", stdin=b"id -u; id -g")[:2] == (0, b"1000\n5\n")
+    assert typed(here, "exec", "--user", "1000:5", "1-3", stdin=b"id -u; id -g")[:2] == (0, b"1000\n5\n")
     assert typed(here, "exec", "1-3", "--", "no-such-program")[0] == 127
 
     with start(here, "exec", "1-3", "--", "head", "-c", "9000000", "/dev/zero") as slow:
@@ -144,7 +145,7 @@ def test_a_shell_has_a_terminal_with_its_size_and_ctrl_c(here):
         del screen[: screen.index(text.encode()) + len(text)]
 
     resize(31, 101)
-    argv = ("setsid", "--ctty", "--wait", *COMMAND, "exec", "1-3", "--key", "./alice.seed")
+    argv = ("setsid", "--ctty", "--wait", *COMMAND, "exec", "--key", "./alice.seed", "1-3")
     with here.laptop.start("env", "TERM=vt220", *argv, stdin=device, stdout=device, stderr=device) as shell:
         try:
             shows("# ")
