@@ -62,9 +62,8 @@ class Session(typer.Context):
     """One run of a command. It is typer's context; `obj` has the given shared options by name."""
 
     def lookup_default(self, name: str, call: Any = True) -> Any:  # noqa: ANN401, FBT002 - as typer calls it
-        """Return False for typer's own flags. To check their default, None, it would load pydantic."""
-        is_own = name in ("help", "install_completion", "show_completion")
-        return False if is_own else super().lookup_default(name, call)
+        """Return False for ``--help``. To check its default, None, typer would load pydantic."""
+        return False if name == "help" else super().lookup_default(name, call)
 
     @property
     def as_json(self) -> bool:

@@ -160,7 +160,7 @@ def test_a_name_is_completed_in_a_shell(grid, on_a_terminal, monkeypatch, shell)
         assert {manager.directory.find_farm(farm).threebot_id for farm in farms} == {77}
 
 
-@pytest.mark.process
-def test_a_command_after_the_script_for_a_shell_is_run_as_usual(cli):
-    assert "complete" in cli("completion", "bash").out
+@pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
+def test_a_command_after_the_script_for_a_shell_is_run_as_usual(cli, shell):
+    assert f"_WORKLOADMANAGER_COMPLETE=complete_{shell}" in cli("completion", shell).out
     assert cli("key", "list").out.startswith("There are no keys yet.")

@@ -80,14 +80,15 @@ def test_secrets_and_keys_stay_out_of_the_build_so_a_clone_without_them_has_the_
     assert plan(shop) == {}
 
 
-@pytest.mark.parametrize(("features", "volumes"), [(["filled"], 1), ([], 0)])
-def test_a_built_service_gets_her_folder_in_a_volume_if_its_node_can_do_that(shop, features, volumes):
-    shop.offer("options", "change", "mounts", *features)
+def test_a_built_service_gets_her_folder_in_a_volume_and_a_node_that_cannot_do_that_is_refused(shop):
+    shop.offer("options", "change", "mounts")
     Path("data").mkdir()
     shop.write("on", "data/settings.js")
     shop.edit("build: .", "build: ., volumes: ['./data:/app/data']")
+    assert "no node offers your files in a volume" in shop.up(REGISTRY, status=1).err
+    shop.offer("options", "change", "mounts", "filled")
     shop.up(REGISTRY)
-    assert len(shop.runs["web"]["volumes"]) == volumes
+    assert len(shop.runs["web"]["volumes"]) == 1
     assert list(shop.options("web").files) == ["/app/data/settings.js"]
     assert plan(shop) == {}
 
