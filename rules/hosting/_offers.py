@@ -10,7 +10,7 @@ from ...errors import Problem
 from ...models.documents import Container
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
-from ..reservation._options import FILLED_FEATURE, OPTION_FEATURES
+from ..reservation._options import FILLED_FEATURE, OPTION_FEATURES, RESTARTS_FEATURE
 from ..status._pools import Pool
 from ._registries import may_pull_from, registry_of
 from ._uploads import UPLOAD_FEATURE, is_uploaded
@@ -173,11 +173,24 @@ def is_outdated(node: "Availability | FoundNode") -> bool:
 
 
 def check_versions(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:
-    """Check that no node of a new text is outdated. Such a node goes on with what it has, and gets nothing new."""
+    """Check that each node of a new text is recent enough. An outdated one keeps what it has, and gets nothing new.
+
+    A gateway verifies the whole text, too, and refuses the options of other nodes if it cannot read them.
+    """
+    hosts = {ref.workload.node_id for ref in workloads if _has_restart_options(ref)}
     paths = {node_id: ref.node_path(index) for ref in workloads for index, node_id in enumerate(ref.node_ids)}
     for node_id, path in paths.items():
-        if is_outdated(nodes.get(node_id, AVAILABLE)):
+        node = nodes.get(node_id, AVAILABLE)
+        if is_outdated(node):
             yield Problem(f"node {node_id!r} gets no orders and no changes until its farmer upgrades it", path)
+        elif hosts and node_id not in hosts and node.architecture and RESTARTS_FEATURE not in node.features:
+            advice = "its farmer has to upgrade it, or choose another gateway"
+            yield Problem(f"node {node_id!r} cannot read the restart policies of this app; {advice}", path)
+
+
+def _has_restart_options(ref: WorkloadRef) -> bool:
+    names = [name for name, feature in OPTION_FEATURES.items() if feature == RESTARTS_FEATURE]
+    return any(getattr(ref.options, name, None) for name in names)
 
 
 def _list_unsupported_options(ref: WorkloadRef, features: Collection[str]) -> list[str]:

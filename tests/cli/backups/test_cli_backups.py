@@ -174,10 +174,13 @@ def test_a_node_without_backups_is_refused_before_anything_is_signed(grid):
 
 
 def test_a_gateway_that_would_refuse_the_text_is_refused_before_anybody_pays(grid):
-    grid.gate.offer([feature for feature in FEATURES if feature != "backup"], gateway="gw.example")
-    assert "choose another gateway" in grid.sign("up --backup vault --node north --publish web", status=1)
+    earlier = [feature for feature in FEATURES if feature != "restarts"]
+    grid.gate.offer([*earlier, "filled"], gateway="gw.example", architecture="amd64")
+    assert "choose another gateway" in grid.sign("up --node north --publish web", status=1)
+    grid.edit("    image:", "    restart: always\n    image:")
     grid.sign("up --node north --publish web")
-    assert "choose another gateway" in grid.sign("up --backup vault", status=1)
+    grid.edit("restart: always", "restart: on-failure:3")
+    assert "choose another gateway" in grid.sign("up", status=1)
 
 
 def test_bad_input_is_refused_with_its_cause_and_without_its_password(grid):
