@@ -69,7 +69,9 @@ def _plan_stop(context: Context, app: App, services: Collection[str]) -> Plan[Ap
     workload_ids = planner.find_services("stop", services)
     plan = planner.plan(take_down(context.manager, planner.base, workload_ids, context.now))
     if not services:
-        plan.warnings += [*_iter_what_stays(app), _advise_deletion(app)]
+        current = planner.base.current
+        comes_back = bool(current.down or workload_ids - current.stopped)
+        plan.warnings += [*_iter_what_stays(app, comes_back=comes_back), _advise_deletion(app)]
     return attach_steps(plan, context, lambda context: await_services(context, plan.change, workload_ids))
 
 
@@ -83,10 +85,10 @@ def _refuse_cosigner(context: Context, app: App) -> None:
     raise PermissionDenied(f"{message}; its co-signers then agree with {next_step}")
 
 
-def _iter_what_stays(app: App) -> Iterator[str]:
+def _iter_what_stays(app: App, *, comes_back: bool) -> Iterator[str]:
     status = app.status
     data = app.reservation.data_reservation
-    yield "Its volumes, names and secrets stay, and up starts it again."
+    yield f"Its volumes, names and secrets stay, and {'up' if comes_back else 'start'} runs it again."
     if data.zdbs or data.kubernetes:
         yield "Its 0-db and its Kubernetes machines cannot stop, and go on running."
     if status.private:

@@ -1,7 +1,7 @@
 """Adds to a change what it does to data, and refuses one that hides data without the customer's consent."""
 
 import posixpath
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from shlex import quote
 
@@ -26,14 +26,24 @@ FindFolders = Callable[[Mapping[str, object]], Collection[str] | None]
 """Returns the ``VOLUME`` folders of a container's image; None if they are not known."""
 
 
+def check_writers(manager: Manager, change: Change) -> None:
+    """Refuse a change after which two services lose rows of a database. A rollback needs no such check."""
+    if change.text:
+        before, after = _list_versions(manager, change)
+        refuse_new_rivals(after, before)
+
+
+def _list_versions(manager: Manager, change: Change) -> list[Sequence[rules.WorkloadRef]]:
+    """Return the workloads before and after a change."""
+    texts = (change.present.current.text, change.text)
+    return [rules.workloads_of(data_in(manager, text), rules.options_of(text)) for text in texts]
+
+
 def add_data_plan(manager: Manager, change: Change, find_folders: FindFolders, *, is_from_file: bool) -> Change:
     """Return a change with its ``data``. A file asks for the mounts that it takes away; a rollback does not."""
     if not change.text:
         return change
-    texts = (change.present.current.text, change.text)
-    before, after = (rules.workloads_of(data_in(manager, text), rules.options_of(text)) for text in texts)
-    if is_from_file:
-        refuse_new_rivals(after, before)
+    before, after = _list_versions(manager, change)
     revising = rules.Revising(change.present.reply.reservation, before, after)
     found = {ref.workload_id: find_folders(to_dict(ref.container)) for ref in rules.list_images_to_inspect(revising)}
     data = rules.plan_data(revising, {number: folders for number, folders in found.items() if folders is not None})

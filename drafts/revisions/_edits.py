@@ -23,7 +23,7 @@ from ..placement._network import add_peer, entrance_of, sealed
 from ..placement._place import members_in
 from ..placement._sites import Defaults, publish
 from ._base import RevisionBase
-from ._data import add_data_plan
+from ._data import add_data_plan, check_writers
 from ._devices import Device, remove_peer
 from ._entries import ContainerEntry, TypedEntry, as_container, ensure_options
 from ._mounts import add_volume, move_mounts
@@ -92,6 +92,7 @@ def edit(manager: Manager, present: RevisionBase, edits: Edits, now: int) -> Cha
         data["publish"] = sites
     change = propose(manager, present, data, (), now)
     if any(changes.moved_mounts or changes.new_volumes for changes in edits.containers.values()):
+        check_writers(manager, change)
         return add_data_plan(manager, change, lambda _container: None, is_from_file=False)
     return change
 

@@ -25,7 +25,7 @@ def list_snapshot_owners(grid):
 
 def test_an_app_keeps_its_rows_its_name_and_its_secrets_through_down_and_up(choir, monkeypatch):
     said = choir.sign("down")
-    assert "Its volumes, names and secrets stay, and up starts it again." in said
+    assert "Its volumes, names and secrets stay, and up runs it again." in said
     assert "To delete it with its data: workloadmanager down -v 2" in said
     assert (get_state(choir), choir.north.list_running(2)) == ("deploy", [])
     assert "Nothing differs" in choir.ask("down")
@@ -62,6 +62,11 @@ def test_up_starts_what_down_has_stopped_and_nothing_else(choir, lines, running)
     for line in lines:
         choir.sign(line)
     assert choir.north.list_running(2) == running
+
+
+def test_down_does_not_promise_that_up_starts_an_app_which_was_stopped_before(choir):
+    choir.sign("stop")
+    assert "and start runs it again" in choir.sign("down")
 
 
 @pytest.mark.parametrize("lines", [["up"], ["up --no-start", "up"]])

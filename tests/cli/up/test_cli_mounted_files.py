@@ -1,9 +1,13 @@
 """What plans and refusals say of a mounted database, of its writers, and of the folder around a mounted file."""
 
+import time
 from unittest.mock import patch
 
 import pytest
 from support.composing import service_with
+
+from workloadmanager import drafts
+from workloadmanager.errors import Conflict
 
 from ..apps import shop_in
 
@@ -169,6 +173,16 @@ def test_a_running_app_gets_a_second_writer_only_with_a_common_log_and_does_not_
     shop.up()
     describe_services(shop, web=f"[{FILE}]", worker=f"[{FILE}]")
     assert RISK in refusal_of(shop)
+
+
+def test_a_form_cannot_move_the_common_log_away(shop):
+    describe_services(shop, web=f"[{FILE}, logs:/data]", worker=f"[{FILE}, logs:/data]")
+    shop.up()
+    present = drafts.read_present(shop.manager, 1, None)
+    (worker,) = drafts.find_containers(present, ["worker"])
+    edits = drafts.Edits({worker: drafts.Edit(moved_mounts={"/data": "/logs"})})
+    with pytest.raises(Conflict, match=RISK):
+        drafts.edit(shop.manager, present, edits, int(time.time()))
 
 
 def test_an_app_that_runs_so_already_goes_on_and_changes_with_a_warning_but_gets_no_third_writer(shop):
