@@ -40,10 +40,15 @@ class Conflict(msgspec.Struct, frozen=True):
     aside: str = ""  # where the other version is now
     base: str = _ABSENT  # the digest of the project's file, from which the program had made that
     is_undone: bool = False  # whether an earlier file of the program has come back, and not the project's
+    is_superseded: bool = False  # whether the project has had that file again since, so that no rollback takes this one
 
     @property
     def reported_cause(self) -> str:
         return "rollback" if self.is_undone else self.cause
+
+    def is_made_of(self, path: str, digest: str) -> bool:
+        """Return whether the version that was set aside is the program's edit of this file of the project."""
+        return (self.path, self.cause, self.base) == (path, "edit", digest)
 
 
 class _Step(msgspec.Struct, frozen=True):
@@ -228,6 +233,8 @@ class Filling:
             if file:
                 self._note(Conflict(path, "database", self._service, self._version))
             return
+        left = _ABSENT if was_removed else base
+        self._supersede(path, left)
         stays_deleted = self._recall_deletion(path, base, wanted) and not is_written
         source = "" if stays_deleted else self._take_back(path, wanted)
         if is_written and not (file or source):
@@ -238,7 +245,7 @@ class Filling:
             source = self._stage(path, io.BytesIO(file.content), self._choose_mode(path, file))
         aside = ""
         if is_written:
-            aside = self.choose_aside(path, "edit", _ABSENT if was_removed else base, is_undone=is_undone)
+            aside = self.choose_aside(path, "edit", left, is_undone=is_undone)
         self._record.steps.append(_Step(path, source, aside, base))
         self._set_placed(path, wanted)
 
@@ -261,13 +268,19 @@ class Filling:
         self._record.deleted = deleted[-_MAX_REMEMBERED:]
         return was_deleted and self._version in self._record.versions
 
+    def _supersede(self, path: str, digest: str) -> None:
+        """Note that a project's file is left now. A way back to it finds it as it is now, not as it once was."""
+        self._record.conflicts = [
+            msgspec.structs.replace(conflict, is_superseded=True) if conflict.is_made_of(path, digest) else conflict
+            for conflict in self._record.conflicts
+        ]
+
     def _take_back(self, path: str, digest: str) -> str:
         """At a rollback, return where the file is that the program had made of the project's earlier one."""
         if self._version not in self._record.versions:
             return ""
         for conflict in reversed(self._record.conflicts):
-            is_of_this_file = (conflict.path, conflict.cause, conflict.base) == (path, "edit", digest)
-            if is_of_this_file and self.tree.stat(conflict.aside):
+            if conflict.is_made_of(path, digest) and not conflict.is_superseded and self.tree.stat(conflict.aside):
                 self._record.conflicts.remove(conflict)
                 return conflict.aside
         return ""

@@ -325,6 +325,8 @@ class ComposeCustomer(Customer):
             is_conflict = "has data both" in printed
             assert project.image == "broken" or is_conflict, printed
             self.counts["conflicts"] += is_conflict
+            if self.folder and not is_conflict:
+                self.folder.expect_undone(project.files)
             return False
         self.project = project
         if self.folder:

@@ -48,7 +48,7 @@ class Volume:
     deployed: dict = field(default_factory=dict)  # her files in the revision that runs
     placed: dict = field(default_factory=dict)  # those of her versions that were last written
     visible: dict = field(default_factory=dict)  # what the program sees
-    aside: dict = field(default_factory=dict)  # lists of the program's versions, by the path and her version then
+    aside: dict = field(default_factory=dict)  # the program's last versions, by the path and her version then
     deleted: set = field(default_factory=set)  # her earlier versions that the program had deleted
 
 
@@ -103,6 +103,14 @@ class HerFolder:
                 self._counts[self._apply_edit(path, files.get(path), is_rollback)] += 1
         volume.deployed = dict(files)
 
+    def expect_undone(self, files):
+        """Take note that an update with these files has failed. It changes no file, but has left two versions."""
+        volume = self._volume
+        for path in HERS:
+            if files.get(path) not in (volume.deployed.get(path), volume.placed.get(path)):
+                volume.aside.pop((path, volume.deployed.get(path)), None)
+                volume.aside.pop((path, files.get(path)), None)
+
     def _apply_edit(self, path, word, is_rollback):
         """Expect what follows from her new version of a file, and return the name of that case."""
         volume = self._volume
@@ -110,6 +118,7 @@ class HerFolder:
         comes_back = is_rollback and volume.aside.get((path, word))
         if is_changed and path == DATABASE:
             return "written databases that stay"
+        volume.aside.pop((path, volume.deployed.get(path)), None)
         was_deleted = word in volume.deleted
         volume.deleted.discard(word)
         if volume.placed.get(path) and not volume.visible.get(path):
@@ -123,12 +132,12 @@ class HerFolder:
         case = "files that she has written" if word else "files that she has removed"
         if is_changed:
             case = "files that both have changed"
-            volume.aside.setdefault((path, volume.deployed.get(path)), []).append(volume.visible[path])
+            volume.aside[path, volume.deployed.get(path)] = volume.visible[path]
             self.conflicts.append(path)
         volume.placed[path] = volume.visible[path] = word
         if comes_back:
             case = "files that have come back"
-            volume.visible[path] = volume.aside[path, word].pop()
+            volume.visible[path] = volume.aside.pop((path, word))
         return case
 
     def save(self):

@@ -142,6 +142,18 @@ def test_an_edit_that_only_looks_like_a_rollback_brings_nothing_back(volume):
     assert volume.read() == {"flows": b"new flows"}
 
 
+@pytest.mark.parametrize("hers", [{}, {"flows": b"hers"}], ids=["no file", "a file"])
+def test_a_failed_update_brings_nothing_back_that_an_earlier_update_has_set_aside(volume, hers):
+    volume.merge("1", hers)
+    volume.write("flows", b"old flows")
+    volume.merge("2", {"flows": b"for tests"})
+    volume.merge("3", hers)
+    volume.merge("failing", {"flows": b"new"})
+    volume.merge("3", hers)
+    assert volume.read() == hers
+    assert volume.read_aside() == {b"old flows"}
+
+
 def test_a_service_that_restarts_in_its_earlier_version_undoes_nothing(volume):
     for service in ("web", "worker"):
         volume.merge(f"{service} 1", {"a": b"1"}, service)
