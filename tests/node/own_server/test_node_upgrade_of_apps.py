@@ -2,6 +2,7 @@
 
 import json
 import shlex
+from decimal import Decimal
 
 import pytest
 from support.machines.forks import COMMAND
@@ -32,7 +33,8 @@ def test_an_unchanged_up_changes_nothing_and_down_keeps_its_data(grid, tmp_path)
 
     def read_terms():
         status = world.call("reservation_get", reservation_id=1, status=True).status
-        return status.prices, status.payments, status.ends, status.renewal.until
+        prices = [(price.amount, price.currency, Decimal(price.monthly)) for price in status.prices]
+        return prices, status.payments, status.ends, status.renewal.until
 
     here = grid(0)
     world = here.world
