@@ -35,6 +35,7 @@ class RestoreSource:
     point: Point
     warnings: Sequence[str] = ()
     opened: Repository | None = None  # the repository of the snapshot, if it has answered
+    skipped: Point | None = None  # the latest snapshot, if the default has left it out for a failed update
 
     @classmethod
     def from_repository(
@@ -43,7 +44,8 @@ class RestoreSource:
         """Choose among the snapshots of a repository. ``at`` is as for `choose_point`."""
         points = fetch_points(manager, repository)
         point = choose_point(points, at, now)
-        source = cls(manager, tid, keys, point, _explain_choice(points, point, at), opened=repository)
+        skipped = _find_skipped(points, point, at)
+        source = cls(manager, tid, keys, point, _explain_choice(points, point, at), repository, skipped)
         source._add_sizes()
         return source
 
@@ -76,9 +78,10 @@ class RestoreSource:
         warnings += _mention_namesake(points, point, at, ancestors[0])
         if silent and point.url == silent.url:
             _refuse_ended_store(manager, tid, silent)
+        skipped = _find_skipped(points, point, at)
         if silent or repository is None or point.url != url:
-            return cls(manager, tid, keys, point, warnings)
-        source = cls(manager, tid, keys, point, warnings, repository)
+            return cls(manager, tid, keys, point, warnings, skipped=skipped)
+        source = cls(manager, tid, keys, point, warnings, repository, skipped)
         if point.reservation_id:
             return source
         source._add_sizes()
@@ -130,6 +133,14 @@ class RestoreSource:
         """The option with which a new reservation gets the snapshot."""
         return Restore(self.point.snapshot.snapshot_id, 1, self.point.url)
 
+    def refuse_to_skip(self) -> None:
+        """Refuse a default that leaves later snapshots out. Only they may have what the app wrote since."""
+        if self.skipped:
+            snapshot = self.point.snapshot
+            before = f"--at {snapshot.snapshot_id[:8]} takes its data from before that, of {moment(snapshot.time)}"
+            after = f"--at latest takes all that it wrote until {moment(self.skipped.snapshot.time)}"
+            raise Conflict(f"the app has run on after a failed update; {before}, and {after}", next_step="backup list")
+
     def describe(self, now: int) -> list[str]:
         """Return the lines of a plan about it."""
         snapshot = self.point.snapshot
@@ -138,11 +149,16 @@ class RestoreSource:
         return [line, *self.warnings]
 
 
+def _find_skipped(points: Sequence[Point], chosen: Point, at: str) -> Point | None:
+    """Return the latest snapshot, if an earlier one is the default."""
+    return None if at.strip() or chosen == points[-1] else points[-1]
+
+
 def _explain_choice(points: Sequence[Point], chosen: Point, at: str) -> list[str]:
     """Return why a snapshot is the default, although it is not the latest; or what is wrong with a named one."""
     if chosen.snapshot.failed_update:
         return [f"Warning: it has what the update to revision {chosen.snapshot.failed_update} has left unfinished."]
-    if at.strip() or chosen == points[-1]:
+    if not _find_skipped(points, chosen, at):
         return []
     return ["Later snapshots have what its failed update has left; --at latest takes the last of them."]
 

@@ -60,7 +60,7 @@ def test_a_node_of_0_21_keeps_its_app_at_the_new_server_and_gets_changes_after_i
 
     earlier_server()
     node.restart_agent()
-    until(lambda: not here.world.manager.nodes_find().nodes[0].version, "its offer at the new server")
+    until(lambda: here.world.manager.nodes_find().nodes[0].architecture, "its offer at the new server")
     change = {2: {"environment": {"VERSION": "2"}}}
     with pytest.raises(InputError, match="until its farmer upgrades it"):
         here.order(volumes=[volume])

@@ -414,7 +414,12 @@ class Customer:
     def _go_to_other_node(self, verb, *arguments):
         (self.node,) = (node for node in self.grid.nodes if node is not self.node)
         until(lambda: self.grid.world.manager.nodes_find(node_id=self.node.node_id).nodes[0].online, "its poll")
-        self.sign(verb, *arguments, "--node", self.node.node_id)
+        command = (verb, *arguments, "--node", self.node.node_id)
+        status, printed = self.run((*command, *SIGNED, "--timeout", PATIENCE))
+        if status:
+            assert self.has_failed_update, printed
+            assert "--at latest takes all that it wrote" in printed
+            self.sign(*command, "--at", "latest")
         self.forget_revisions()
         self.counts[f"{verb}s to another node"] += 1
 

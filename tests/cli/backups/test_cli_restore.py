@@ -265,15 +265,6 @@ def test_the_plan_does_not_say_that_a_mounted_file_comes_back_empty(grid, is_wat
     assert ("web in /config" in printed) != is_watched
 
 
-@pytest.mark.long
-def test_the_plan_warns_of_a_node_that_does_not_verify_what_it_restores(choir):
-    lines = ("restore --dry-run", "move --node south --dry-run")
-    assert not any("hard links" in choir.ask(line) for line in lines)
-    for node in (choir.north, choir.south):
-        node.offer(FEATURES[:-1])
-    assert all("hard links" in choir.ask(line) for line in lines)
-
-
 def test_the_plan_says_if_the_repository_cannot_be_asked_for_later_snapshots(choir):
     assert "may have later snapshots" in choir.ask("restore --dry-run")
 

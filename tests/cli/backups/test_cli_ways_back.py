@@ -33,6 +33,21 @@ def test_a_bare_restore_skips_the_snapshots_that_a_failed_update_has_touched(cho
     assert "after unfinished update 2" in choir.ask("backup list choir")
 
 
+def test_a_bare_restore_of_an_app_that_has_ended_after_a_failed_update_asks_which_data_she_means(choir):
+    sound = choir.await_snapshot(2).snapshot_id[:8]
+    with choir.round:
+        get_report(choir)["snapshots"].append(
+            {"id": "a" * 64, "time": choir.clock.now, "revision": 1, "failed_update": 2}
+        )
+    until(lambda: len(choir.status(2).backup.snapshots) == 2, "the later snapshot")
+    choir.sign("down -v choir")
+    client = apps.Client(choir.manager, ALICE)
+    with pytest.raises(Conflict, match=f"--at {sound} takes its data from before .* --at latest takes all"):
+        client.plan_restore("choir")
+    assert f"snapshot {sound}" in choir.ask(f"restore choir --at {sound} --dry-run")
+    assert "snapshot aaaaaaaa" in choir.ask("restore choir --at latest --dry-run")
+
+
 def test_the_plans_of_an_update_and_of_a_restore_name_the_shares_that_can_be_written(grid):
     grid.north.offer([*FEATURES, "folders"])
     grid.edit("files:/files,", "files:/files, /srv/media:/media, '/srv/music:/music:ro',")

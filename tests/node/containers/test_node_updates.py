@@ -283,7 +283,9 @@ def test_a_bare_restore_skips_what_a_failed_update_has_left_although_the_earlier
     assert "after unfinished update 2" in notes.type(f"backup list {listed[0]['repository']}")
     assert "--at latest" in notes.type(f"restore --from {listed[0]['repository']} --dry-run")
     here.delete(notes.reservation)
-    assert "--at latest" in notes.type(f"restore {notes.name} --yes")
+    refusal = notes.type(f"restore {notes.name} --yes", status=1)
+    before = re.search("(--at [0-9a-f]+) takes its data from before that", refusal)[1]
+    notes.type(f"restore {notes.name} {before} --yes")
     assert notes.inside("cat /data/note") == "kept"
 
 
