@@ -8,6 +8,7 @@ import msgspec
 from ...common.versions import is_too_old
 from ...errors import Problem
 from ...models.documents import Container
+from ..reservation._backups import DEFAULT_KEEP_DAYS, RECOVERY_FEATURE
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._options import FILLED_FEATURE, OPTION_FEATURES, RESTARTS_FEATURE
@@ -196,7 +197,13 @@ def _has_restart_options(ref: WorkloadRef) -> bool:
 def _list_unsupported_options(ref: WorkloadRef, features: Collection[str]) -> list[str]:
     """Return the options of a container or a volume that need more than the ``features`` of its node."""
     names = OPTION_FEATURES if ref.kind is WorkloadKind.container else ["gets_files"]
-    return [name for name in names if getattr(ref.options, name, None) and OPTION_FEATURES[name] not in features]
+    lacking = [name for name in names if getattr(ref.options, name, None) and OPTION_FEATURES[name] not in features]
+    if ref.options and RECOVERY_FEATURE not in features:
+        if ref.options.backup and ref.options.backup.keep_days != DEFAULT_KEEP_DAYS:
+            lacking.append("keep_days")
+        if ref.options.restore and ref.options.restore.discard_present:
+            lacking.append("discard_present")
+    return lacking
 
 
 def _is_connected(ref: WorkloadRef, networks: Collection[str]) -> bool:

@@ -205,8 +205,9 @@ def test_an_app_is_restored_in_place_once_its_expired_store_is_extended(grid):
 
 
 def test_a_node_that_cannot_discard_the_present_data_leaves_the_restore_on_another(choir):
-    choir.north.offer(FEATURES[:-1])
-    refuse(choir, "restore --discard-present", "choose another node")
+    choir.north.offer([feature for feature in FEATURES if feature != "recovery"])
+    refuse(choir, "up --backup-keep 90d", "does not support keep_days")
+    refuse(choir, "restore --discard-present", "does not support discard_present")
     choir.sign("restore --node south")
 
 
