@@ -117,11 +117,10 @@ def test_a_node_of_0_22_takes_no_such_backups_and_after_its_upgrade_its_snapshot
     node.program = install_release("a015e944", tmp_path)
     node.start_agent()
     choir = Choir(here)
-    choir.write(
-        f"name: choir\nservices:\n  db: {{image: 'postgres:15', command: sleep 9999, tmpfs: {ROWS}, init: true}}"
-    )
+    sleeper = f"{{image: 'postgres:15', command: sleep 9999, tmpfs: {ROWS}, init: true, restart: always}}"
+    choir.write(f"name: choir\nservices:\n  db: {sleeper}")
     choir.sign(f"up {choir.backup}")
-    choir.write(COMPOSE)
+    choir.write(f"{COMPOSE}    restart: always\n")
     choir.sign("up")
     choir.add_row("ada")
     earlier = choir.back_up()

@@ -339,6 +339,7 @@ CONVERTED = {
 
 @pytest.mark.long
 @pytest.mark.parametrize("image", ["example/sample:1", "example/volume:1"])
+@pytest.mark.usefixtures("earlier_server")
 def test_two_services_of_0_21_keep_all_that_they_wrote_and_a_rollback_keeps_their_volume(grid, tmp_path, image):
     app = run_with_release(grid, tmp_path, image)
     assert ("The data of web in /data is lost" in plan_update(app)) == (image != "example/volume:1")
@@ -355,6 +356,7 @@ def test_two_services_of_0_21_keep_all_that_they_wrote_and_a_rollback_keeps_thei
 @pytest.mark.long
 @pytest.mark.parametrize("image", ["example/sample:1", "example/volume:1"])
 @pytest.mark.parametrize("failing", [["web"], ["web", "worker"]], ids=" and ".join)
+@pytest.mark.usefixtures("earlier_server")
 def test_an_app_of_0_21_keeps_its_data_if_the_converting_up_fails(grid, tmp_path, image, failing):
     app = run_with_release(grid, tmp_path, image)
     app.up(1, **dict.fromkeys(failing, FAILS))
@@ -368,6 +370,7 @@ def test_an_app_of_0_21_keeps_its_data_if_the_converting_up_fails(grid, tmp_path
 
 @pytest.mark.long
 @pytest.mark.parametrize("sign", [".workloadmanager-copy", "many", f"{RECORD}/record.json", f"{RECORD}/new-*"])
+@pytest.mark.usefixtures("earlier_server")
 def test_an_app_of_0_21_keeps_its_data_if_the_agent_is_killed_halfway(grid, tmp_path, sign):
     app = run_with_release(grid, tmp_path, "example/sample:1")
     app.write()
