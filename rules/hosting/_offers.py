@@ -155,6 +155,9 @@ def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, A
             elif "ports" in lacking:
                 needs = "that needs an owner: run setup there, or node join with --owner-id"
                 yield Problem(f"node {node_id!r} opens no ports; {needs}", ref.node_path(0))
+            elif lacking == ["unless_done"]:
+                ways = "its farmer has to upgrade it, or give the service restart: always or on-failure"
+                yield Problem(f"node {node_id!r} cannot let a service without restart end; {ways}", ref.node_path(0))
             elif lacking:
                 yield Problem(f"node {node_id!r} does not support {', '.join(lacking)}; {advice}", ref.node_path(0))
         elif ref.options:

@@ -116,7 +116,7 @@ def test_its_next_change_needs_an_upgraded_node_and_brings_the_policy(shop):
     order_as_before(shop)
     shop.edit("seed:1", "seed:2")
     refusal = shop.up(status=1).err
-    assert "does not support unless_done" in refusal
+    assert "cannot let a service without restart end" in refusal
     assert "its farmer has to upgrade it" in refusal
     shop.offer("options", "change", "stop")
     shop.up()
