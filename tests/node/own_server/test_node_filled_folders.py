@@ -207,6 +207,8 @@ def test_a_new_viewer_of_one_database_leaves_the_live_one_in_its_folder_and_sees
     assert "mount ./data in its place" in app.up(viewer={"volumes": ["./data/app.db:/data/app.db:ro"]})
     assert read_rows(app) == ["seed", "live"]
     app.up(viewer={"volumes": ["./data:/data:ro"]})
+    assert "can write to the database" in app.type("cp shop/viewer:/data/app.db rows.db", 1)
+    app.type("stop shop/web --yes")
     assert read_rows(app, "viewer") == ["seed", "live"]
 
 
