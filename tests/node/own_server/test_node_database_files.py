@@ -679,8 +679,9 @@ def test_cp_takes_the_log_of_a_database_along_out_of_a_running_service_and_into_
 @pytest.mark.long
 def test_cp_takes_no_database_that_another_service_can_write_to_nor_one_with_a_log_from_0_22(grid, tmp_path):
     notes = Notes(grid(0), program=install_release("a015e944", tmp_path))
-    notes.describe("web", mounts=["files:/app"])
-    notes.describe_other("worker", "sleep 9999", ["./web.db:/app/app.db", "files:/app"], more=", init: true")
+    always = ", restart: always"
+    notes.describe("web", mounts=["files:/app"], more=always)
+    notes.describe_other("worker", "sleep 9999", ["./web.db:/app/app.db", "files:/app"], more=f"{always}, init: true")
     notes.type("up --yes")
     notes.check()
     assert "its farmer has to upgrade it" in " ".join(notes.type("cp web:/app/app.db saved", 1).split())
