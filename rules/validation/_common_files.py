@@ -82,13 +82,15 @@ def list_rivals(workloads: Sequence[WorkloadRef]) -> Iterator[Rivals]:
 
 
 def refuse_new_rivals(workloads: Sequence[WorkloadRef], running: Sequence[WorkloadRef] = ()) -> None:
-    """Raise `Conflict` if two services would lose rows of a database, unless they are ``running`` so already."""
+    """Raise `Conflict` if two services could lose rows of a database, unless they are ``running`` so already."""
     known = {rivals.key for rivals in list_rivals(running)}
     for rivals in list_rivals(workloads):
-        if rivals.is_database and rivals.key not in known:
+        if rivals.key not in known:
             error = Conflict(str(rivals))
             error.add_note("That folder must not have the program, as in [./app.db:/data/app.db, logs:/data].")
             error.add_note(f"If one of them is a job, let the other depend on it with the condition {_COMPLETED}.")
+            if not rivals.is_database:
+                error.add_note("If it is no database, let only one of them write it, and give the other :ro.")
             raise error
 
 
@@ -104,7 +106,7 @@ def _list_writers(ref: WorkloadRef, own: WorkloadOptions, options: Mapping[int, 
         names = (path, source if path in own.folders else volume.name.removesuffix(".folder"))
         is_database = any(has_database_name(name) or name.endswith(_OTHER_DATABASES) for name in names)
         is_database = is_database or (path in own.single_files and path in own.filled)  # only a database is sent so
-        if is_database or (path in own.single_files and not posixpath.splitext(path)[1]):
+        if is_database or (path in own.single_files and "." not in posixpath.basename(path)):
             home = find_mountpoint(homes, posixpath.dirname(path))
             log = (homes[home], path.removeprefix(home)) if home else ("", own.name)
             yield _Writer(own.name, path, source, log, is_database)

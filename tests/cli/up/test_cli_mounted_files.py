@@ -138,6 +138,7 @@ def test_two_services_with_a_log_each_are_refused_before_anything_is_registered(
         {"web": f"[{FILE}]", "worker": "[./other.db:/data/app.db]"},
         {"proxy": "[./acme.json:/acme.json]", "dumper": "[./acme.json:/data/acme.json]"},
         {"web": "[./app.log:/var/log/app.log]", "worker": "[./app.log:/var/log/app.log]"},
+        {"web": "[./.history:/root/.history]", "worker": "[./.history:/root/.history]"},
         {"web": f"[{FILE}], {AWAITS.format('migrate')}", "migrate": f"[{FILE}]"},
         {
             "web": f"[{FILE}], {AWAITS.format('seed')}",
@@ -147,7 +148,7 @@ def test_two_services_with_a_log_each_are_refused_before_anything_is_registered(
     ],
 )
 def test_services_with_one_log_no_database_or_turns_are_ordered_without_a_warning(shop, services):
-    for name in ("app.db", "acme.json", "app.log"):
+    for name in ("app.db", "acme.json", "app.log", ".history"):
         shop.write("", name)
     describe_services(shop, **services)
     assert RISK not in " ".join(shop.up("--dry-run").out.split())
@@ -158,10 +159,14 @@ def test_a_job_is_a_rival_of_a_service_that_does_not_wait_for_it(shop):
     assert "migrate and web both write" in refusal_of(shop)
 
 
-def test_a_file_whose_name_does_not_tell_is_ordered_with_a_warning(shop):
+def test_an_empty_file_whose_name_does_not_tell_is_refused_until_one_service_only_reads_it(shop):
     shop.write("", "state")
     describe_services(shop, web="[./state:/data/state]", worker="[./state:/data/state]")
-    assert f"if it is SQLite {RISK}" in " ".join(shop.up().out.split())
+    refusal = refusal_of(shop)
+    assert f"if it is SQLite {RISK}" in refusal
+    assert "give the other :ro" in refusal
+    describe_services(shop, web="[./state:/data/state]", worker="['./state:/data/state:ro']")
+    assert RISK not in " ".join(shop.up().out.split())
 
 
 def test_a_running_app_gets_a_second_writer_only_with_a_common_log_and_does_not_lose_that(shop):
