@@ -24,6 +24,8 @@ IMAGES = ("docker", "flist")
 
 _OTHERS = "workloadmanager node list shows what other nodes offer"
 _FIRST_USER_PORT = 1024
+_FEATURES_OF_0_9 = {"options", "networks", "change"}
+_FEATURES_OF_0_17 = _FEATURES_OF_0_9 | {"stop", "mounts", "hostname", "grace", "backup"}
 
 
 class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -169,11 +171,13 @@ def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, A
 def is_outdated(node: "Availability | FoundNode") -> bool:
     """Return whether a node is too old for new orders.
 
-    Up to 0.22, nodes say no version. Those of this package name an architecture, and have ``filled`` from 0.22 on.
+    Nodes say no version up to 0.22, and those of other makers never do. So the features of our releases tell them apart.
     """
     if node.version:
         return is_too_old(node.version)
-    return bool(node.architecture) and "options" in node.features and FILLED_FEATURE not in node.features
+    features = set(node.features) - {"ssh"}
+    is_ours = bool(node.architecture) and (features == _FEATURES_OF_0_9 or features >= _FEATURES_OF_0_17)
+    return is_ours and FILLED_FEATURE not in features
 
 
 def check_versions(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availability]) -> Iterator[Problem]:

@@ -38,12 +38,23 @@ def disk(world, size):
     return world.order(volumes=[{"workload_id": 1, "node_id": world.north.node_id, "size": size}])
 
 
-def test_a_real_node_before_0_22_keeps_what_it_has_and_gets_nothing_new(new_world):
+OF_0_9 = ["options", "networks", "change"]
+OF_0_17 = [*OF_0_9, "stop", "mounts", "hostname", "grace", "backup"]
+
+
+@pytest.mark.parametrize("features", [OF_0_9, [*OF_0_9, "ssh"], OF_0_17, [*OF_0_17, "recovery", "single_files", "ssh"]])
+def test_a_real_node_before_0_22_keeps_what_it_has_and_gets_nothing_new(new_world, features):
     new_world.register(disk(new_world, 1))
-    offer(new_world, new_world.north, features=["options", "change"], architecture="amd64")
+    offer(new_world, new_world.north, features=features, architecture="amd64")
     assert "until its farmer upgrades it" in str(problems_of(new_world, disk(new_world, 2)))
-    offer(new_world, new_world.north, features=["options", "change", "filled"], architecture="amd64")
+    offer(new_world, new_world.north, features=[*OF_0_17, "filled"], architecture="amd64")
     new_world.register(disk(new_world, 2))
+
+
+@pytest.mark.parametrize("features", [["options"], ["options", "change", "ssh"], [*OF_0_9, "stop", "grace"]])
+def test_a_node_of_another_maker_gets_orders_although_it_names_its_architecture_and_no_version(new_world, features):
+    offer(new_world, new_world.north, features=features, architecture="amd64")
+    assert new_world.register(disk(new_world, 1)).id
 
 
 @pytest.mark.parametrize("version", ["0.22.0", "0.23.0.dev1", "0.100.0", "1.0"])
