@@ -79,6 +79,7 @@ class Customer:
         self.node = grid.nodes[0]  # where her app is
         self.repositories = RestServer(grid.add_host(9))
         self.has_failed_update = False  # since her last restore
+        self.deletion = ("down", "-v", "--delete-data", "all")  # the command that deletes an app
         self.random = random
         self.witness = Witness(grid)
         self.counts = Counter()
@@ -408,7 +409,7 @@ class Customer:
         self.end()
 
     def _delete(self, reservation):
-        self.type("down", "-v", "--delete-data", "all", reservation.id, *SIGNED)
+        self.type(*self.deletion, reservation.id, *SIGNED)
         until(lambda: self.grid.world.state(reservation) == "deleted", "the deletion", PATIENCE)
 
     def _go_to_other_node(self, verb, *arguments):

@@ -226,6 +226,7 @@ def test_the_trial_finds_the_lasting_harm_of_mishaps_in_release_0_18(grid, tmp_p
         node.start_agent()
     here.laptop.environment["PYTHONPATH"] = str(tmp_path)  # her commands are those of the release, too
     alice = ComposeCustomer(here, chance("release"))
+    alice.deletion = ("down",)
     alice.begin()
     with pytest.raises(AssertionError, match=finding):
         mishaps.live_through(alice, mishap, loses_grid=loses_grid)
@@ -275,6 +276,7 @@ def test_the_trial_finds_the_holes_in_the_safety_net_of_release_0_20(grid, tmp_p
         node.start_agent()
     here.laptop.environment["PYTHONPATH"] = str(tmp_path)  # her commands are those of the release, too
     alice = ComposeCustomer(here, chance("release"))
+    alice.deletion = ("down",)
     alice.share = share
     alice.project = Project(mountpoint=ROWS)
     if "rows" in finding:
