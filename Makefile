@@ -222,7 +222,7 @@ TESTS := all$(comma)test$(comma)lint$(comma)site
 # The tests of the core, and for each library that the core does not use, a file of tests that does.
 LIBRARY_TESTS := tests/schema tests/rules tests/actors tests/bcdb/test_bcdb_archive.py tests/bcdb/test_bcdb_contract.py \
 	tests/cli/keys/test_cli_keys.py tests/cli/customer/test_cli_order_files.py tests/cli/operator/test_cli_shell.py \
-	tests/client/test_client_calls.py tests/server/test_notifications.py tests/web/test_web_person.py
+	tests/client/test_client_calls.py tests/server/notifications/test_notifications.py tests/web/test_web_person.py
 GEVENT_TESTS := $(foreach name,at_once calls_life calls_register lists runtime,tests/actors/test_$(name).py) \
 	$(foreach name,embedding handle python_values subscriptions,tests/host/test_host_$(name).py) \
 	tests/host/objects/test_host_models.py \

@@ -308,7 +308,7 @@ def test_other_services_for_mail_take_mail_addresses(scheme):
 @pytest.mark.filterwarnings("ignore:Session.login_data is deprecated")  # aiosmtpd uses it itself
 @pytest.mark.parametrize(("option", "passwords"), [("", []), ("&verify=no", ["mail-word"])])
 def test_a_mail_server_whose_certificate_nobody_signed_gets_the_password_only_on_request(grid, option, passwords):
-    certificates = Path(__file__).with_name("certificates")
+    certificates = Path(__file__).parents[1] / "certificates"
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(certificates / "certificate.pem", certificates / "key.pem")
     with serving_mail(tls) as unknown:
