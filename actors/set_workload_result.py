@@ -9,7 +9,7 @@ import msgspec
 from .. import rules
 from ..errors import InputError
 from ..schema import to_dict
-from .runtime._access import Access, Role, own_node
+from .runtime._access import Role, acting_node
 from .transactions._lost_nodes import mark_node_found
 from .transactions._reporting import ReportingCall
 
@@ -18,8 +18,8 @@ class SetWorkloadResult(ReportingCall):
     """Store a node's report that a workload runs, failed or is deleted.
 
     It replaces the node's earlier report on the workload. The node signs state, message and ``data_json``; the server
-    finds the node by its key. For nodes without a known key, the operator can allow unsigned results; users and
-    strangers cannot send these. A logged-in node reports only for itself.
+    finds the node by its key. For nodes without a known key, the operator can allow unsigned results. Users
+    and strangers cannot report. A logged-in node reports only for itself.
 
     ``data_json`` is a JSON string, or the value itself. ``signature`` is 128 hex digits, base64, or bytes. The
     category in the result is ignored.
@@ -37,12 +37,13 @@ class SetWorkloadResult(ReportingCall):
     """
 
     _positional = ("global_workload_id", "result")
-    _access = Access.anybody
 
     def set_workload_result(
         self, *, global_workload_id: str, result: rules.Result, node_id: str = ""
     ) -> Future[object]:
-        node_id = own_node(self._caller, node_id)
+        node_id = acting_node(
+            self._caller, node_id
+        )  # a signature names no workload, so a user could send it for another
         gwid = rules.parse_gwid(global_workload_id, path="global_workload_id")
         size = len(result.message.encode()) + len(result.data_json.encode())
         too_large = rules.check_document_size(size, self._context.settings, what="the result", path="result")

@@ -113,7 +113,7 @@ def serving(
     store: Path, command: Sequence[str | Path] = (COMMAND,), options: Sequence[str] = ()
 ) -> Iterator[tuple[int, int, int]]:
     """Serve a store. Yield the id of the process, and the ports of the Redis protocol and of HTTP."""
-    addresses = ["--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0"]
+    addresses = ["--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0", "--insecure"]  # the peers have no login
     with _process([*command, "--store", store, "serve", "--json", *addresses, *options]) as process:
         ready = json.loads(process.stdout.readline())
         port, http = (int(ready[kind][0]["address"].rpartition(":")[2]) for kind in ("addresses", "http"))

@@ -92,6 +92,11 @@ class Access:
         self._challenges = OrderedDict[str, Challenge]()
         self._failures = MinuteCounter(monotonic)  # of logins
 
+    def admit_guests(self, secret: str) -> None:
+        """Let a secret log in as a guest."""
+        self._secrets[self._digest(secret.encode())] = Caller(Role.guest)
+        self.has_secrets = True
+
     def by_secret(self, secret: bytes, role: str = "", *, host: str = "") -> Caller:
         """Return the caller that a secret belongs to. A ``role`` that does not exist is ignored.
 

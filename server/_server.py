@@ -23,7 +23,8 @@ from ..actors.runtime._admission import find_approved
 from ..actors.transactions._reading import catch_up
 from ..address import ENCRYPTED, HTTP, Address
 from ..common.event_loops import isolate_thread, make_loop
-from ..errors import Overloaded, Unavailable, in_words
+from ..common.guest_secret import announcing, provide_guest_secret
+from ..errors import Overloaded, Unavailable, WorkloadManagerError, in_words
 from ..host import Runtime, ServerFigures, WorkloadManager, info_of
 from ..host._start import Periodic
 from ._access import LOGIN, WATCH, Login, Watch
@@ -65,6 +66,7 @@ class Server:
         self._max_connections = state.limits.maximum_connections  # lower if the process cannot open as many files
         self._certificate = Certificate(state.gedis)
         self._listeners: list[Listener] = []
+        self._announcements = contextlib.ExitStack()
         self._connecting: dict[asyncio.Task[None], asyncio.Protocol] = {}  # being set up, as by a TLS handshake
         self._tls_refusals = 0  # since the last sweep
         # These limit the lines in the log.
@@ -82,6 +84,7 @@ class Server:
         """Listen on every address, and return when all are served. Raises the errors of `listen`, and `Unavailable`."""
         self._listeners = listen((*self.state.gedis.addresses, *self.state.http.addresses))
         self.state.bound = tuple(listener.address for listener in self._listeners)
+        self._admit_owner()
         _running.add(self)
         self._max_connections = raise_file_limit(self._max_connections)
         self.state.strangers.leave_half_of(self._max_connections)
@@ -92,8 +95,24 @@ class Server:
         for each in self.state.bound:
             logger.info("listening on %s; clients that are not logged in are %ss", each, self.state.anonymous(each))
 
+    def _admit_owner(self) -> None:
+        """Let this user's programs in at the loopback addresses. It is done before any of them can be answered."""
+        state = self.state
+        addresses = [address for address in state.bound if state.gedis.admits_owner(address)]
+        if not addresses:
+            return
+        try:
+            state.access.admit_guests(provide_guest_secret())
+            for address in addresses:
+                self._announcements.enter_context(announcing(address.host, address.port))
+        except (OSError, WorkloadManagerError) as error:  # as for a service without a home
+            logger.warning("your own programs have to log in, as no secret can be kept for them: %s", in_words(error))
+        else:
+            state.has_guest_secret = True
+
     def stop(self) -> None:
         """Accept no more connections, finish commands in progress within ten seconds, close, and end the thread."""
+        self._announcements.close()  # before its ports are free
         if self._ready.done() and self._thread.is_alive():
             with contextlib.suppress(RuntimeError):  # the loop has crashed, which was logged
                 self.loop.call_soon_threadsafe(self.state.stopping.set)
@@ -125,6 +144,7 @@ class Server:
         sockets = [each.transport.get_extra_info("socket") for each in connections]
         sockets += [listener.socket for listener in self._listeners]
         self._listeners = []
+        self._inherited = self._announcements.pop_all()  # the files are those of the parent
         self.state.bound = ()
         with Path(os.devnull).open("r+b", buffering=0) as null:
             for each in sockets:

@@ -14,6 +14,7 @@ from functools import partial
 
 from ..address import parse_address, parse_http_address
 from ..bcdb import without_password
+from ..common.guest_secret import find_guest_secret, locate_guest_secret
 from ..errors import Unavailable
 from ..host import Runtime, WorkloadManager, default_path, start_host
 from ._configuration import Checked
@@ -23,6 +24,7 @@ logger = logging.getLogger(__name__)
 
 _OPEN = "open: anyone who connects can read everything, even environment variables, and report for any node"
 _CLOSED = "closed: log in to read and poll"
+_OWN = "closed: your own commands and programs get in as guests, and others log in"
 _LEGACY = "open without a login: anyone who connects can read every reservation, and write users, farms and nodes"
 _METRICS = "open: anyone who connects can read health and metrics, which include node ids"
 _STOPPING = (signal.SIGTERM, signal.SIGINT)
@@ -42,7 +44,8 @@ class Ready:
 
     ``addresses`` and ``http`` say for each whether clients that are not logged in are guests there, ``metrics`` has
     those that serve only metrics, and ``legacy`` those for clients of the successor system, which do not log in.
-    ``has_operator`` says whether a secret or a key logs in as the operator.
+    ``has_operator`` says whether a secret or a key logs in as the operator. ``secret_file`` has the secret
+    with which this user gets in as a guest at the addresses ``own``; it is empty if there are none.
     """
 
     def __init__(self, checked: Checked, manager: WorkloadManager) -> None:
@@ -57,11 +60,18 @@ class Ready:
             tuple((address, checked.gedis.is_open(address)) for address in found) for found in (gedis, http)
         )
         self.legacy = tuple(f"{address}/explorer" for address in http if checked.http.legacy)
+        self.own = [
+            address
+            for address in (*gedis, *http)
+            if checked.gedis.admits_owner(address) and find_guest_secret(address.host, address.port)
+        ]
+        self.secret_file = str(locate_guest_secret()) if self.own else ""
 
     def described(self) -> Iterator[tuple[str, str, bool]]:
         """Yield each address, what clients can do there without logging in, and whether to warn of that."""
         for address, is_open in (*self.addresses, *self.http):
-            yield str(address), _OPEN if is_open else _CLOSED, is_open and not address.is_local
+            closed = _OWN if address in self.own else _CLOSED
+            yield str(address), _OPEN if is_open else closed, is_open and not address.is_local
         for each in self.legacy:
             yield each, _LEGACY, True
         for each in self.metrics:

@@ -10,9 +10,8 @@ from typing import Any
 
 import pykka
 
-from ..actors import CALLS, Call, CallActor, Caller, Context, Role, call_of, check_access
+from ..actors import CALLS, Call, CallActor, Caller, Context, Role, call_of, check_access, sees_queues
 from ..actors.runtime._access import OWN_NAMESPACE
-from ..actors.runtime._admission import demote_outsider
 from ..actors.runtime._waiting import WaitingRequest
 from ..address import Address
 from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
@@ -127,6 +126,7 @@ class ServerState:
     http: Http = field(default_factory=Http)
     monotonic: Callable[[], float] = time.monotonic
     bound: tuple[Address, ...] = ()  # the addresses that the server listens on, with their actual ports
+    has_guest_secret: bool = False  # whether the programs of its user can log in where `Gedis.admits_owner`
     stopping: asyncio.Event = field(default_factory=asyncio.Event)  # set when the server stops; ends streams
     figures: ServerFigures = field(default_factory=ServerFigures)
     polls: OrderedDict[str, OrderedDict[str, int]] = field(default_factory=OrderedDict)  # times, by host and node
@@ -177,9 +177,8 @@ class ServerState:
         return Caller(Role.guest if self.gedis.is_open(address) else Role.stranger)
 
     def health_for(self, caller: Caller) -> dict[str, Any]:
-        """Return the health as plain data. Strangers see only whether the server is alive and ready. May block."""
-        caller = demote_outsider(self.context, caller)
-        return self.health().as_dict() | ({"checks": []} if caller.role is Role.stranger else {})
+        """Return the health as plain data. Only the operator and guests see its checks. May block."""
+        return self.health().as_dict() | ({} if sees_queues(caller) else {"checks": []})
 
     def drop_large_limit(self, arguments: Mapping[str, Any]) -> Mapping[str, Any]:
         """Return the arguments of a list without a ``limit`` above ``maximum_page``, which may not fit its type."""

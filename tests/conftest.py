@@ -47,6 +47,7 @@ def pytest_configure(config):
     gc.set_threshold(50_000)
     folder = TemporaryDirectory(prefix="programs-")
     config.add_cleanup(folder.cleanup)
+    os.environ["XDG_STATE_HOME"] = f"{folder.name}/state"  # for the secret of servers, which is not that of the user
     config.stash[FIRST_ON_PATH] = Path(folder.name) / "failing"
     os.environ["PATH"] = os.pathsep.join((str(config.stash[FIRST_ON_PATH]), os.environ["PATH"]))
 

@@ -12,6 +12,7 @@ from ...bcdb import next_origin, origin_name
 from ...errors import InputError, PermissionDenied, Problem, SchemaError
 from ...models import FOLDER
 from ...rules import Case, Purpose, signers_of, with_fields, without_logs, without_secrets
+from ...rules.reservation._reports import without_reasons
 from ...schema import Block, Blocks, Reference, Registry, Schema, read_blocks
 from ...schema._conversion import to_unix_time
 
@@ -147,7 +148,7 @@ class Role(StrEnum):
     operator = "operator"  # the operator, logged in
     node = "node"  # a node, logged in
     user = "user"  # a threebot, logged in
-    guest = "guest"  # a client that did not log in, on an open address
+    guest = "guest"  # a client at an open address, or a program of the user who runs the server
     stranger = "stranger"  # a client that did not log in, on a closed address
 
 
@@ -158,6 +159,7 @@ class Caller(msgspec.Struct, frozen=True):
     node_id: str = ""  # the node that is logged in; empty for other roles
     tid: int = 0  # the threebot that is logged in; 0 for other roles
     nodes: tuple[str, ...] = ()  # the nodes that polled from the address of a guest
+    must_sign: bool = False  # a guest who is none but for the explorer's API, whose nodes cannot log in
 
     def __str__(self) -> str:
         """Return ``node:<node id>``, ``user:<threebot id>``, or the role alone."""
@@ -256,7 +258,7 @@ def check_unsigned(caller: Caller, customer_tid: int) -> None:
 
 def reports_unsigned(caller: Caller) -> bool:
     """Return whether a caller may send unsigned results, if the operator's settings allow them."""
-    return caller.role in _TRUSTED or caller.role is Role.node
+    return (caller.role in _TRUSTED or caller.role is Role.node) and not caller.must_sign
 
 
 def sees_queues(caller: Caller) -> bool:
@@ -270,8 +272,8 @@ def sees_secrets(caller: Caller, case: Case) -> bool:
 
 
 def with_visible_results(caller: Caller, case: Case) -> Case:
-    """Return a case with the results that a caller may read. Rules can be applied to it, as for its status."""
-    return case if sees_secrets(caller, case) else without_logs(case)
+    """Return a case with the results and reasons that a caller may read. Rules can still be applied to it."""
+    return case if sees_secrets(caller, case) else without_reasons(without_logs(case))
 
 
 def as_seen_by(caller: Caller, case: Case) -> Case:

@@ -102,13 +102,29 @@ class ReplyFilter:
             return {}
         fields = {}
         for field in declared.properties:
-            if field.name in given and field.reference:
+            if field.name not in given or (field.name in self._secrets and declared.url in self._models):
+                continue
+            if field.reference:
                 fields[field.name] = self._cut(given[field.name], self._registry.get(field.reference), left_out)
-            elif field.name in given:
-                fields[field.name] = given[field.name]
+            else:
+                fields[field.name] = self._check_plain(field.name, given[field.name], left_out)
         if declared.has_id and "id" in given:
             fields["id"] = given["id"]
         return fields
+
+    def _check_plain(self, name: str, value: object, left_out: set[str]) -> object:
+        """Return the value of a field that is no object, without secret fields. Refuse it if it has a stored object."""
+        if isinstance(value, list | tuple | set | frozenset):
+            items = [self._check_plain(name, item, left_out) for item in value]
+            return value if all(kept is item for kept, item in zip(items, value, strict=True)) else items
+        given = _read_fields(value)
+        if given is None:
+            return value
+        if (schema := _get_schema(value)) and not _is_computed(schema):
+            raise TypeError(f"{self._call} returns a stored {schema.url} in {name}, which 'out' declares as no object")
+        left_out.update(self._secrets.intersection(given))
+        kept = {key: self._check_plain(name, item, left_out) for key, item in given.items() if key not in self._secrets}
+        return value if _is_same(kept, given) else kept
 
 
 def _list_marks(model: Schema) -> set[str]:

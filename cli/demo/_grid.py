@@ -15,6 +15,7 @@ from itertools import count, islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from ...common.guest_secret import provide_guest_secret
 from ...drafts import Publication, complete, make_network
 from ...errors import Conflict
 from ...launcher import start
@@ -39,6 +40,7 @@ Open {url} in your browser, join, and order. Ctrl-C stops the grid.
 Its farmers confirm your orders within seconds. Its nodes and public names are simulated.
 No real machine can join it.
 
+To see all of it as a guest, open {url}/login#secret={guest}
 To be a farmer, log in at {url}/login with a key:
   Name:   {farmer}
   Key:    {key}
@@ -99,7 +101,8 @@ class DemoGrid:
         """Return where the dashboard is, and how to log in there in each role."""
         farmer = self._data["farms"][0]["farmer"]
         _, key = self._people[farmer]
-        return _WELCOME.format(url=self.manager.addresses[0], farmer=farmer, key=key.seed_hex(), secret=self._secret)
+        logins = {"guest": provide_guest_secret(), "farmer": farmer, "key": key.seed_hex(), "secret": self._secret}
+        return _WELCOME.format(url=self.manager.addresses[0], **logins)
 
     def live(self, stopped: threading.Event) -> None:
         """Add an event every few seconds, until ``stopped`` is set. New reservations are deleted in the end."""

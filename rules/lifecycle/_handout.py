@@ -156,7 +156,7 @@ def _collect_hosts(case: Case, networks: frozenset[str]) -> dict[str, list[str]]
     return hosts
 
 
-SECRET_FIELDS = SECRETS | {"json", "customer_signature", "signature"}  # ``json`` has all of the data
+SECRET_FIELDS = SECRETS | {"json", "customer_signature", "signature", "entrypoint", "hub_url", "ssh_keys", "endpoint"}
 """The fields that only the parties of a reservation see; for others they are empty."""
 
 

@@ -105,7 +105,7 @@ def _auth(session: Session, argv: list[bytes]) -> bytes:
 def _log_in(session: Session, argv: list[bytes]) -> None:
     """Give the connection the role of a secret. If the name before the secret is a role, it must be the same one."""
     access = session.state.access
-    if not access.has_secrets and session.anonymous.role is Role.guest:
+    if not session.state.gedis.secrets and session.anonymous.role is Role.guest:
         return  # nodes of 2019 send AUTH if their address has a user, and give up if it is refused
     role = argv[0].decode(errors="surrogateescape") if len(argv) > 1 else ""
     try:

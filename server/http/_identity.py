@@ -113,11 +113,12 @@ def client_of(request: Request) -> str:
 
 
 def command_address(request: Request, state: ServerState) -> tuple[str, bool]:
-    """Return the address for ``--connect``, or an empty string, and whether clients have to log in there."""
+    """Return the address for ``--connect``, or an empty string, and whether commands have to name a login there."""
     for served in sorted(state.bound, key=lambda each: each.is_local):  # prefer addresses that other machines can reach
         if served.scheme in ("tcp", "tls"):
             address = served if served.is_local else replace(served, host=request.url.hostname or served.host)
-            return str(address), state.anonymous(served).role is Role.stranger
+            admits_owner = state.has_guest_secret and state.gedis.admits_owner(served)
+            return str(address), not (admits_owner or state.gedis.is_open(served))
     return "", False
 
 

@@ -305,7 +305,8 @@ async def _report(request: LegacyRequest) -> None:
     max_values = state.max_values_of(state.names.routes["set_workload_result"], is_member=False)
     sent = await request.json(max_values=max_values)
     result = {name: value for name, value in sent.items() if name != "node_id"}
-    await request.call("set_workload_result", {**request.path_params, "result": result}, request.reporter)
+    reporter = Caller(Role.guest, must_sign=request.reporter.role is Role.stranger)
+    await request.call("set_workload_result", {**request.path_params, "result": result}, reporter)
 
 
 async def _report_deleted(request: LegacyRequest) -> None:

@@ -188,9 +188,9 @@ deployed = _with_store("deployed", "The same with reservation 1 in deploy; its n
 
 
 @contextmanager
-def answering(store):
+def answering(store, **options):
     """Serve a store from this process for a ``with`` block."""
-    gedis = Gedis(listen="tcp://127.0.0.1:0", secrets={"operator": SECRET})
+    gedis = Gedis(listen="tcp://127.0.0.1:0", secrets={"operator": SECRET}, **options)
     with workloadmanager.start(path=store, gedis=gedis, packages=None) as manager:
         yield manager
 
@@ -207,7 +207,7 @@ def running(stores, tmp_path_factory):
     """The address of a server with reservation 1 in deploy, for the tests of a module that leave it as it is."""
     store = tmp_path_factory.mktemp("running") / "store"
     shutil.copytree(stores / "deployed", store)
-    with answering(store) as manager:
+    with answering(store, insecure=True) as manager:  # each test has a home of its own, without the guests' secret
         yield manager.addresses[0]
 
 

@@ -79,12 +79,13 @@ def test_who_lost_her_key_is_sent_to_the_operator(cli, grid, as_user):  # noqa: 
     assert ("ask the operator" in refused, "user edit" in refused) == (True, False)
 
 
-def test_the_doctor_gives_a_user_no_commands_of_the_operator(cli, grid, served, as_user):
+def test_the_doctor_gives_a_user_no_findings_of_the_operator(cli, grid, served, as_user):
     with pytest.raises(Conflict):  # a backup that fails is a warning
         served.store.backup(grid / "keys")
     as_user("alice")
-    (backup,) = (each for each in cli("doctor", "--json").document["findings"] if each["about"] == "backup")
-    assert backup["next"] == "tell the operator of the grid"
+    findings = cli("doctor", "--json").document["findings"]
+    assert findings
+    assert not [each for each in findings if each["about"] == "backup"]
 
 
 def test_without_a_terminal_a_login_names_the_variable_of_the_secret(cli, running):

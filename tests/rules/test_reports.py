@@ -167,7 +167,7 @@ def test_a_node_without_a_known_key_may_report_if_the_operator_allows_it(new_wor
             new_world.report(f"{one.id}-1", new_world.named)
         return
     for caller in (user(new_world.alice), STRANGER):
-        with pytest.raises(PermissionDenied, match="is not known"):
+        with pytest.raises(PermissionDenied, match=r"is for nodes and the operator|needs a login"):
             send(new_world, f"{one.id}-1", {"state": "ok"}, caller=caller)
     for number, caller in enumerate((HOST, GUEST, node(new_world.named))):
         assert send(new_world, f"{one.id}-1", {"state": "ok", "epoch": number}, caller=caller).next_action == "deploy"

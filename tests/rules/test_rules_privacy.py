@@ -10,7 +10,7 @@ from workloadmanager.rules import SECRET_FIELDS, same_data, without_secrets
 from workloadmanager.schema import schema_of, to_json
 
 MARKER = "leaked"
-MARKED = {str: MARKER, bytes: MARKER.encode(), dict: {MARKER: MARKER}}
+MARKED = {str: MARKER, bytes: MARKER.encode(), dict: {MARKER: MARKER}, list: [MARKER]}
 SPELLINGS = (MARKER, base64.b64encode(MARKER.encode()).decode())
 """How a marker looks in a JSON text: as itself, and where bytes hold it."""
 

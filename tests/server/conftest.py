@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from support.guests import opened, with_guests
 from support.wire import make_state
 from support.world import Clock
 
@@ -19,7 +20,7 @@ from .hosting import NAMES, TCP, Client, Gate, logged, write_gates
 @contextmanager
 def running(folder, **options):
     """Run a workload manager with the package of the gates, and open these at the end."""
-    with workloadmanager.start(":memory:", packages=[folder], **options) as manager:
+    with workloadmanager.start(":memory:", packages=[folder], **with_guests(options)) as manager:
         calls = [manager.actors[name].actor_class for name in NAMES]
         try:
             yield manager
@@ -84,7 +85,7 @@ def serve(manager, seconds):
     with ExitStack() as servers:
 
         def serve_one(**given):
-            options = Gedis(**{"listen": TCP, **given})
+            options = opened(Gedis(**{"listen": TCP, **given}))
             state = make_state(
                 replace(manager._runtime.context, clock=lambda: int(seconds())),
                 manager._runtime.calls,

@@ -116,7 +116,8 @@ def test_a_node_sees_a_grid_without_newcomers_only_once_it_is_approved():
             redis.nodes_get(node_id=world.north.node_id)
         assert refusal.value.next_step == f"node approve {key.node_id}"
         world.manager.nodes_approve(node_id=key.node_id)
-        assert len(list_visible(redis, http)) == 8
+        visible = list_visible(redis, http)
+        assert (len(visible), "health" in visible) == (7, False)
 
 
 def test_a_token_admits_a_node_and_one_with_workloads_stays_admitted():

@@ -248,9 +248,9 @@ def test_a_program_is_told_the_name_of_its_argument(make, path, fragment):
     assert refusal.value.path == path
 
 
-def test_who_connects_is_a_guest_where_nobody_comes_from_elsewhere():
+def test_who_connects_is_a_guest_only_at_a_unix_socket():
     """Unless the operator says that it is so everywhere, or nowhere."""
-    for address, expected in (("tcp://127.0.0.1:1", True), ("unix:///run/s", True), ("tcp://10.0.0.1:1", False)):
+    for address, expected in (("tcp://127.0.0.1:1", False), ("unix:///run/s", True), ("tcp://10.0.0.1:1", False)):
         target = parse_address(address)
         assert Gedis(listen=[address]).is_open(target) is expected
         assert Gedis(insecure=True).is_open(target)

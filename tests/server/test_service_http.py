@@ -37,7 +37,8 @@ def limited(start):
     """Serve HTTP with some limits, and return where, without its scheme."""
 
     def serve_one(**limits):
-        return start(gedis=Gedis(listen=(), limits=Limits(**limits)), http=HERE).addresses[0].removeprefix("http://")
+        gedis = Gedis(listen=(), insecure=True, limits=Limits(**limits))
+        return start(gedis=gedis, http=HERE).addresses[0].removeprefix("http://")
 
     return serve_one
 

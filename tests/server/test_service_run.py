@@ -43,7 +43,7 @@ def test_the_first_signal_stops_it_in_order_and_the_next_one_is_the_systems(capl
     with caplog.at_level("INFO"):
         serve(check(HERE), announce)
     (((address, is_open),),) = [ready.addresses for ready in seen]
-    assert (seen[0].store, address.host, address.port > 0, is_open) == (":memory:", "127.0.0.1", True, True)
+    assert (seen[0].store, address.host, address.port > 0, is_open) == (":memory:", "127.0.0.1", True, False)
     assert (state(), gc.get_freeze_count()) == (before, 0)
     assert f"stopping after {number.name}" in caplog.text
 

@@ -16,12 +16,19 @@ _HOSTS = {8900: "127.0.0.1", 8443: "10.0.0.1"}
 """Where the application is served, by port."""
 
 
+class _OpenAtLoopback(Gedis):
+    """Options that are `insecure` at the first address alone, so that one server has guests and strangers."""
+
+    def is_open(self, address):
+        return self.insecure or (address.is_local and not self.closed)
+
+
 class Server:
     """Sends requests to the application, at an address of its choice."""
 
     def __init__(self, world, **options):
         manager = world.manager
-        gedis = Gedis(**options)
+        gedis = _OpenAtLoopback(**options)
         self._login = Login.start()
         calls = Calls(ChainMap({LOGIN: self._login}, manager.actors), 30)  # each actor starts at its first call
         self.state = make_state(

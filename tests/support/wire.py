@@ -32,8 +32,8 @@ class Wire:
         self.is_closed = False
         self._peer = peer
         self._answers = queue.SimpleQueue()
-        host = "127.0.0.1" if is_open else "192.0.2.1"
-        self.connection = Connection(Connections(state), parse_address(f"tcp://{host}:8901"), self)
+        address = "unix:///run/wm.sock" if is_open else "tcp://192.0.2.1:8901"
+        self.connection = Connection(Connections(state), parse_address(address), self)
         self.connection.connection_made(self)  # type: ignore[arg-type]  # it has what a connection asks of a transport
 
     def send(self, *pieces):

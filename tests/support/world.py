@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import msgspec
+from support.guests import with_guests
 
 import workloadmanager
 from workloadmanager.actors import Caller, Context, Request, Role
@@ -84,6 +85,7 @@ class World:
 
     ``alice`` is the customer, ``bob``, ``carol`` and ``dave`` sign with her, ``mallory`` has no part in anything.
     ``frank`` is the farmer of ``north`` and ``named``, ``grace`` that of ``south``.
+    If it is served, and not closed, its clients are guests.
     """
 
     settings: dict[str, Any] = field(default_factory=dict)
@@ -93,7 +95,8 @@ class World:
 
     def __post_init__(self):
         # Without other packages, each actor starts at its first call: that takes a fifth of the time.
-        self.manager = workloadmanager.start(self.path, clock=self.clock, **{"packages": None, **self.settings})
+        settings = {"packages": None, **with_guests(self.settings)}
+        self.manager = workloadmanager.start(self.path, clock=self.clock, **settings)
         names = ("alice", "bob", "carol", "dave", "frank", "grace", "mallory")
         self.alice, self.bob, self.carol, self.dave, self.frank, self.grace, self.mallory = map(self.person, names)
         self.north = self.machine("north", self.frank)

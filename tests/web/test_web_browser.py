@@ -1,9 +1,12 @@
 """The dashboard in Chromium: what a reader sees, without a finding of axe, and what happens without a click."""
 
+import re
+
 import pytest
 from support.http_app import SECRET
 from support.world import NOW, World
 
+from workloadmanager.common.guest_secret import locate_guest_secret
 from workloadmanager.server import Gedis
 
 from .browsers import add_key, browser, expect, findings, open_page
@@ -57,6 +60,20 @@ def send_secret(page, secret):
     page.get_by_text("Log in with a secret").click()
     page.get_by_label("Your secret").fill(secret)
     page.get_by_role("button", name="Log in").click()
+
+
+def test_the_link_that_serve_prints_lets_her_in_as_a_guest_and_leaves_no_secret_in_the_history(start, open_page):
+    page = open_page(start(http="127.0.0.1:0").addresses[0], None)
+    page.goto("/people")
+    expect(page).to_have_url(re.compile("/login"))
+    page.goto("about:blank")
+    secret = locate_guest_secret().read_text()
+    page.goto(f"/login#secret={secret}")
+    expect(page).not_to_have_url(re.compile("/login"))
+    page.goto("/people")
+    expect(page).to_have_url(re.compile("/people$"))
+    history = page.context.new_cdp_session(page).send("Page.getNavigationHistory")["entries"]
+    assert not [entry["url"] for entry in history if secret in entry["url"]]
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ SOME = 30
 def service(folder, *words, before=(), stderr=subprocess.DEVNULL):
     """Serve a store in a separate process for a block, which gets the process and its port. It is killed at the end."""
     variables = {"WORKLOADMANAGER_STORE": f"{folder}/store", "WORKLOADMANAGER_LISTEN": "tcp://127.0.0.1:0"}
-    command = [*before, sys.executable, "-m", "workloadmanager.cli", "serve", "--json", *words]
+    command = [*before, sys.executable, "-m", "workloadmanager.cli", "serve", "--json", "--insecure", *words]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=stderr, env={**os.environ, **variables}) as process:
         try:
             yield process, int(json.loads(process.stdout.readline())["addresses"][0]["address"].rpartition(":")[2])

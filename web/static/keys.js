@@ -245,7 +245,16 @@ async function offerLogin() {
   $("button.first", form).focus();
 }
 
-if (canSign && $("#enter")) {
+// The link that serve prints.
+function logInAsGuest() {
+  const secret = location.hash.slice("#secret=".length);
+  history.replaceState(null, "", location.pathname + location.search);
+  $("#secret").value = secret;
+  $("#by-secret form").submit();
+}
+
+if ($("#by-secret") && location.hash.startsWith("#secret=")) logInAsGuest();
+else if (canSign && $("#enter")) {
   if (!hasInvitation) offerLogin();
 }
 else if ($("#enter")) {

@@ -111,9 +111,7 @@ def check_server(remote: client.Client, address: str) -> Iterator[Check]:
         sentence = f"the server has refused {count(refused, 'connection')} since it started"
         advice = "see its log, and raise maximum_connections if it needs more clients"
         yield Check("connections", WARNING, sentence, advice)
-    for check in _health(remote):
-        is_for_operator = check.next and role.startswith(("user:", "node:"))
-        yield replace(check, next="tell the operator of the grid") if is_for_operator else check
+    yield from _health(remote)
 
 
 def _version(theirs: str, ours: str) -> Check:
@@ -128,7 +126,7 @@ def _version(theirs: str, ours: str) -> Check:
 
 
 def _health(remote: client.Client) -> Iterator[Check]:
-    """Yield the server's own health checks. It does not show them to clients that are not logged in."""
+    """Yield the server's own health checks. It shows them only to the operator and to guests."""
     try:
         health = remote.health()
     except WorkloadManagerError:
@@ -138,7 +136,7 @@ def _health(remote: client.Client) -> Iterator[Check]:
         yield Check("health", OK, "the server is alive and ready")
     elif not health.checks:
         what = "alive, but not ready" if health.alive else "not alive"
-        yield Check("health", WRONG, f"the server is {what}", "log in to see why")
+        yield Check("health", WRONG, f"the server is {what}", "its operator can log in to see why")
 
 
 def check_store(folder: Path, *, full: bool, progress: bcdb.Progress) -> Iterator[Check]:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 import shlex
+import sys
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from enum import StrEnum
 from functools import partial
 from inspect import Parameter, signature
+from pathlib import Path
 from typing import Annotated, Any
 from urllib.parse import urlsplit
 
@@ -76,8 +78,8 @@ def serve(
 ) -> None:
     """Serve nodes and other programs over the Redis protocol and HTTP.
 
-    By default, only programs on this machine can connect. SIGTERM or Ctrl-C shuts the server down gracefully; a
-    second one ends it at once. The log goes to stderr.
+    By default, it listens only on this machine, and other users have to log in. SIGTERM or Ctrl-C shuts the server
+    down gracefully; a second one ends it at once. The log goes to stderr.
     """
     import logging
 
@@ -115,6 +117,7 @@ def _announce(session: Session, configuration: Configuration, ready: server.Read
     )
     document: dict[str, Any] = {"addresses": gedis, "store": ready.store, "process": os.getpid()}
     document |= {name: found for name, found in (("http", http), ("metrics", list(ready.metrics))) if found}
+    document |= {"secret_file": ready.secret_file} if ready.secret_file else {}
     lines = [paint(Style.HEADING, f"Serving {printable(ready.store)}")]
     lines += (f"  {paint(Style.NAME, printable(url))}  {paint(Style.DIM, how)}" for url, how, _ in ready.described())
     if not is_journal():
@@ -126,15 +129,21 @@ def _announce(session: Session, configuration: Configuration, ready: server.Read
 
 def _first_steps(ready: server.Ready, configuration: Configuration) -> Iterator[str]:
     """Yield commands that work at the easiest address. If all are closed, say how others and the operator get in."""
-    easiest, is_open = min(ready.addresses, key=lambda each: (not each[1], EASIEST.index(each[0].scheme)))
+    gedis, http = ([(at, is_open or at in ready.own) for at, is_open in each] for each in (ready.addresses, ready.http))
+    easiest, is_open = min(gedis, key=lambda each: (not each[1], EASIEST.index(each[0].scheme)))
     first = _reached(easiest)
     name = urlsplit(configuration.url).hostname
-    webs = sorted(ready.http, key=lambda each: not each[1])[:1]
+    webs = sorted(http, key=lambda each: not each[1])[:1]
+    secret = f"$(cat {shlex.quote(ready.secret_file)})"
     if is_open:
-        yield f"redis-cli {_redis_cli(first)} {TRY}"
+        login = f'REDISCLI_AUTH="{secret}" ' if easiest in ready.own else ""
+        yield f"{login}redis-cli {_redis_cli(first)} {TRY}"
         yield f"workloadmanager reservation list --connect {shlex.quote(str(first))}"
     for web, has_guests in webs:
-        if has_guests:
+        if web in ready.own:  # unlike in curl's arguments, other users cannot read it in a pipe
+            yield f'echo "Authorization: Bearer {secret}" | curl --header @- {web}/api/v2/reservations'
+            yield _describe_link(f"{web}/login#secret=", ready.secret_file)
+        elif has_guests:
             yield f"curl {_reached(web)}/api/v2/reservations"
         else:
             yield f"Hand out {configuration.url or _reached(web)}: there people join, order, and offer machines."
@@ -147,6 +156,13 @@ def _first_steps(ready: server.Ready, configuration: Configuration) -> Iterator[
         yield f"You log in with: workloadmanager login {url} --operator"
     else:
         yield "Nobody can log in as the operator. For a file of --secrets: workloadmanager key secret operator"
+
+
+def _describe_link(start: str, secret_file: str) -> str:
+    """Return the link for the user's browser. Others may read a file with the output, so that gets no secret."""
+    if sys.stdout.isatty():
+        return f"Open {start}{Path(secret_file).read_text('ascii').strip()}"
+    return f'echo "Open {start}$(cat {shlex.quote(secret_file)})"'
 
 
 def _reached(address: address.Address) -> address.Address:

@@ -71,7 +71,8 @@ def test_the_package_passes_its_test_and_answers_as_its_readme_says(cli, folder,
     served = serve("--packages", "my_shop", "--http", "127.0.0.1:0")
     text = (folder / "my_shop" / "README.md").read_text(encoding="utf-8")
     ports = {"8901": str(served.port), "8900": served.ready["http"][0]["address"].rpartition(":")[2]}
-    calls = re.findall(r"^\$ ((?:redis-cli|curl) .*)$", text, re.MULTILINE)
-    typed = [re.sub("890[01]", lambda port: ports[port[0]], call) for call in calls]
+    text = text.replace("~/.local/state/workloadmanager/guest-secret", served.ready["secret_file"])
+    login, *calls = re.findall(r"^\$ (.*(?:REDISCLI_AUTH|redis-cli).*)$", text, re.MULTILINE)
+    typed = [f"{login}; {re.sub('890[01]', lambda port: ports[port[0]], call)}" for call in calls]
     printed = [subprocess.run(call, shell=True, capture_output=True, text=True, check=True).stdout for call in typed]  # noqa: S602
     assert [("tea" in text, "kind" in text) for text in printed] == [(True, False)] * 2

@@ -75,7 +75,6 @@ def open_club(start, write_package):
         (PROFILES, "{'members': [ann], 'first': ann}", {"members": [{**PROFILE, "id": 1}], "first": {}}),
         (PROFILES, "replace(self._output.new(), members=[ann])", {"members": [{**PROFILE, "id": 1}]}),
         (PROFILES, "make_dataclass('Page', ['members'])([ann])", {"members": [{**PROFILE, "id": 1}]}),
-        ("card = (dict)", "ann", {"card": {"bank": "Hill", "number": "4711"}}),
         ("member = (O) !tfgrid.club.profile.1", "ann", {**PROFILE, "id": 1}),
         (PROFILES, "accounts.find()", [{**PROFILE, "id": 1}]),
         (PROFILES, "[to_dict(ann)]", [{**PROFILE, "id": 1}]),
@@ -110,3 +109,30 @@ def test_a_reply_that_contains_itself_is_an_error_and_the_actor_goes_on(open_clu
     for _ in range(2):
         with pytest.raises(Internal):
             manager.club_show()
+
+
+@pytest.mark.parametrize(
+    ("out", "reply"),
+    [
+        ("owner = (S)", "{'owner': ann}"),
+        ("card = (dict)", "ann"),
+        ("names = (LS)", "{'names': [ann]}"),
+        ("all = (dict)", "{'all': {'a': [ann]}}"),
+    ],
+)
+def test_a_stored_object_in_a_plain_field_fails_the_call(open_club, out, reply):
+    with pytest.raises(Internal):
+        open_club(out, reply).actors["club_show"].ask({})
+
+
+@pytest.mark.parametrize(
+    ("out", "reply", "is_sent"),
+    [
+        ("owner = (dict)", "{'owner': to_dict(ann)}", False),
+        ("!tfgrid.club.account.1", "ann", False),
+        ("owner = (O) !tfgrid.club.account.1", "{'owner': ann}", False),
+        ("password_ = (S)", "ann", True),
+    ],
+)
+def test_a_secret_field_gets_out_only_if_the_block_declares_it_by_its_own_name(open_club, out, reply, is_sent):
+    assert (b'"secret"' in msgspec.json.encode(open_club(out, reply).actors["club_show"].ask({}))) == is_sent

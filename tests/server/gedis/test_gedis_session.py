@@ -263,24 +263,24 @@ def test_so_many_hosts_of_old_nodes_are_remembered_and_no_more(serve):
 
 
 @pytest.mark.parametrize(
-    ("role", "sections", "checks", "metrics"),
+    ("role", "sections", "is_operator"),
     [
-        ("stranger", [b"# Server"], 0, False),
-        ("node:node-1", [b"# Server", b"# Clients"], 1, False),
-        ("operator", [b"# Server", b"# Clients"], 1, True),
+        ("stranger", [b"# Server"], False),
+        ("node:node-1", [b"# Server", b"# Clients"], False),
+        ("operator", [b"# Server", b"# Clients"], True),
     ],
 )
-def test_what_the_server_counts_is_not_for_everybody(connect, serve, role, sections, checks, metrics):
+def test_what_the_server_counts_is_not_for_everybody(connect, serve, role, sections, is_operator):
     client = connect(serve(closed=True, secrets=SECRETS))
     if role in SECRETS:
         client.say("AUTH", SECRETS[role])
     lines = client.say("INFO").splitlines()
     assert [line for line in lines if line.startswith(b"#")] == sections
     assert b"workloadmanager_version:1.2.3" in lines
-    assert client.say("INFO", "clients") == (b"# Clients\r\nconnected_clients:3\r\n" if checks else b"")
+    assert client.say("INFO", "clients") == (b"# Clients\r\nconnected_clients:3\r\n" if role in SECRETS else b"")
     health = client.call("system.health")
-    assert (health["ready"], bool(health["checks"])) == (True, bool(checks))
-    if metrics:
+    assert (health["ready"], bool(health["checks"])) == (True, is_operator)
+    if is_operator:
         assert "workloadmanager_reservations" in client.call("system.metrics")["text"]
     else:
         assert "operator" in client.refused("system.metrics")["message"]

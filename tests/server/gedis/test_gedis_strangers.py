@@ -320,8 +320,10 @@ def test_only_its_size_limits_the_data_of_a_result(world, new_grid, way, is_embe
     result = world.north.result(data_json=text) | {"data_json": data if is_embedded else text}
     report = {"global_workload_id": f"{order.id}-1", "result": result}
     if way == "http":
-        grid.post(9, report, path="/api/v2/calls/set_workload_result").raise_for_status()
+        grid.post(9, report, OPERATOR, path="/api/v2/calls/set_workload_result").raise_for_status()
     else:
         payload = getattr(msgspec, way).encode(report)
-        assert isinstance(grid.enter(9).say("tfgrid.workloads.workload_manager.set_workload_result", payload), bytes)
+        client = grid.enter(9)
+        client.say("AUTH", SECRETS["operator"])
+        assert isinstance(client.say("tfgrid.workloads.workload_manager.set_workload_result", payload), bytes)
     assert world.manager.reservation_get(reservation_id=order.id).results[0].data_json == text

@@ -3,6 +3,8 @@
 from contextlib import ExitStack
 from hashlib import sha256
 
+from support.guests import opened
+
 import workloadmanager
 from workloadmanager import signing
 from workloadmanager.server import Gedis
@@ -36,7 +38,7 @@ class Server:
 
     def __init__(self, clock, gedis=None, **settings):
         self.clock = clock
-        gedis = gedis or Gedis(listen=("tcp://127.0.0.1:0",), secrets={"operator": self.secret})
+        gedis = opened(gedis or Gedis(listen=("tcp://127.0.0.1:0",), secrets={"operator": self.secret}))
         self.manager = workloadmanager.start(":memory:", gedis=gedis, clock=clock, packages=None, **settings)
         self.manager.phonebook.add(name="customer", public_key=self.customer.public_key, tid=1)
         self.manager.phonebook.add(name="farmer", public_key=self.farmer.public_key, tid=11)

@@ -202,15 +202,16 @@ def test_embedded_data_is_kept_to_the_letter(grid, data):
     assert grid.reservation(int(gwid[:-2])).results[0].data_json == text
 
 
-def test_a_signed_result_needs_no_login(open_grid):
-    """At a closed server a node without a secret may not poll, but its signature says who reports."""
+def test_a_node_that_has_not_logged_in_can_neither_poll_nor_report_at_a_closed_server(open_grid):
+    """The signature of a result does not name its workload, so whoever has seen one could send it for another."""
     grid = open_grid(Gedis(listen=("tcp://127.0.0.1:0",), closed=True))
     for epoch in EPOCHS:
         number, client = grid.deployed(), grid.client(epoch)
         with pytest.raises(CallFailed, match="log in"):
             client.poll(grid.node.node_id)
-        report(client, grid, "volume", f"{number}-1")
-        assert grid.reservation(number).results[0].state == "ok"
+        with pytest.raises(CallFailed, match="log in"):
+            report(client, grid, "volume", f"{number}-1")
+        assert grid.reservation(number).results == []
 
 
 def test_an_unsigned_result_is_that_of_the_node_which_polled(clock):
