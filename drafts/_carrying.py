@@ -1,9 +1,11 @@
 """What a plan of `up` takes over from the running reservation: sealed values, and options that no file can set."""
 
+from collections.abc import Collection
+
 from ..errors import InputError, Problem
 from ..rules import image_form
 from ..rules.hosting._build_record import BuildRecord
-from ..rules.hosting._signed_text import Sharing, append_field
+from ..rules.hosting._signed_text import LISTED_NAMES, Sharing, append_field
 from ._plan import Plan
 from ._restarts import is_same_container
 from .building._names import read_fingerprint
@@ -11,6 +13,7 @@ from .compose import Project, Service
 from .finishing._kept import append_copies, make_copies
 from .finishing._sealing import list_plaintexts
 from .finishing._secret_digests import Entry, Keeper, variables_set
+from .inputs._defaults import names_in
 from .inputs._types import Fields
 from .revisions._base import Customer, RevisionBase
 from .revisions._endings import list_reruns
@@ -56,8 +59,28 @@ def keep_secrets(
     return list(dict.fromkeys(kept))
 
 
-def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, pull: bool, recreate: bool) -> None:
-    """Copy the options that no file can set. Run an unchanged container again if it has ended or failed."""
+def list_moved_tags(made: Plan, present: RevisionBase, project: Project) -> set[str]:
+    """Return the services with ``pull_policy: always`` whose tags name other images than they run."""
+    digests = {status.name: status.image_digest for status in present.reply.status.workloads}
+    moved = set()
+    for container in made.spec.select("containers"):
+        name = container.options.public.get("name", "")
+        fields = container.get_fields(made.data)
+        old = made.earlier.get(container.index)
+        has_same_tag = old is not None and old.fields["flist"] == fields["flist"]
+        is_asked = name in project.services and project.services[name].pulls_always
+        if is_asked and has_same_tag and digests.get(name) and made.images.has_moved(fields, digests[name]):
+            moved.add(name)
+    return moved
+
+
+def carry_over_options(
+    made: Plan, present: RevisionBase, project: Project, *, pull: bool, recreate: bool, moved: Collection[str] = ()
+) -> None:
+    """Copy the options that no file can set. Run an unchanged container again if it has ended or failed.
+
+    The services that have ``moved`` pull their tags again, as all do with ``pull``.
+    """
     listed = {entry["workload_id"]: entry for entry in made.data["options"]}
     current = present.current.of("containers")
     published = {(site["workload_id"], site["port"]) for site in made.data.get("publish", ())}
@@ -84,7 +107,7 @@ def carry_over_options(made: Plan, present: RevisionBase, project: Project, *, p
             options.pop("millicores", None)
             kept["millicores"] = latest.options.get("millicores")
         is_selected = project.is_selected(service)
-        if pull and is_selected and number in current and image_form(fields["flist"]) == "docker":
+        if (pull or service in moved) and is_selected and number in current and image_form(fields["flist"]) == "docker":
             kept["pull"] = old.options.get("pull", 0) + 1
         options |= {name: value for name, value in kept.items() if value}
         is_forced = recreate and number in current and (not project.named or service.lower() in project.named)
@@ -114,7 +137,14 @@ def finish_text(customer: Customer, made: Plan, text: str) -> str:
     """Return the text of a new reservation with the fields that its server does not write."""
     for field, value in (made.spec.sharing or Sharing()).as_fields().items():
         text = append_field(text, field, value)
+    if names := list_file_names(made):
+        text = append_field(text, LISTED_NAMES, names)
     return append_copies(text, make_copies(customer.key.public_key, made.plaintexts))
+
+
+def list_file_names(made: Plan) -> list[str]:
+    """Return the public names that a Compose file lists. A later `up` takes them away if it no longer does."""
+    return sorted({publication.name for _, publication in names_in(made.placed) if publication.origin.source})
 
 
 def record_sharing(made: Plan, present: RevisionBase) -> None:
@@ -149,7 +179,7 @@ def _choose_record(service: Service, new: Entry, versions: list[Entry]) -> Build
     record = BuildRecord.read(latest.digests)
     image = new.fields["flist"]
     if service.build and read_fingerprint(image) and image != latest.fields.get("flist"):
-        record = BuildRecord(variables=tuple(service.build.variables), omits_secrets=True)
+        record = BuildRecord(variables=tuple(service.build.variables), omits_secrets=True, omits_git=True)
     has_writable_copies = any(target not in service.settings.get("read_only", ()) for target in service.copies)
     return record._replace(
         code_folders=tuple(service.code_folders),

@@ -35,7 +35,7 @@ def keep_inactive(made: Plan, present: RevisionBase, project: Project, *, no_sta
             data["volumes"].append(deepcopy(volume.fields))
             data["options"].append(deepcopy(volume.listed_options))
     ids = {service.id for service in services}
-    taken = {*made.unpublished, *(site["name"] for site in data.get("publish", ()))}
+    taken = {*made.unpublished.names, *(site["name"] for site in data.get("publish", ()))}
     if sites := [site for site in present.latest_sites() if site.workload_id in ids and site.name not in taken]:
         data["publish"] = [*data.get("publish", ()), *msgspec.to_builtins(sites)]
     _refuse_lost_dependencies(services, {options.get("name", "") for options in data["options"]})

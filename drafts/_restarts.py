@@ -1,6 +1,7 @@
 """What `up` does about programs that end: it runs servers again, and lets earlier containers keep their policies."""
 
 from contextlib import suppress
+from graphlib import TopologicalSorter
 
 from ..errors import PermissionDenied
 from ..models.manager import Manager
@@ -12,7 +13,7 @@ from .compose import Project
 from .finishing._secret_digests import Entry
 from .inputs._types import Fields
 from .revisions._base import RevisionBase
-from .revisions._endings import list_looping
+from .revisions._endings import list_done, list_looping
 
 _RUN_STATE = ("stopped", "rerun")
 
@@ -61,6 +62,30 @@ def keep_earlier_policies(made: Plan, present: RevisionBase, project: Project) -
         if any(is_same_container(Entry(fields, as_before), old) for old in versions):
             options.clear()
             options.update(as_before)
+
+
+def restart_dependents(made: Plan, present: RevisionBase, project: Project) -> None:
+    """Restart each running service that has ``restart: true`` for a dependency which is replaced or restarted."""
+    listed = {options["workload_id"]: options for options in made.data["options"]}
+    current = present.current.of("containers")
+    idle = list_done(present.reply) | present.current.stopped
+    entries = {
+        listed[fields["workload_id"]].get("name", ""): Entry(fields, listed[fields["workload_id"]])
+        for fields in made.data["containers"]
+        if fields["workload_id"] in current
+    }
+    changed = set()
+    needs = {name: service.restarts_with for name, service in project.services.items()}
+    for name in filter(entries.__contains__, TopologicalSorter(needs).static_order()):
+        new = entries[name]
+        number = new.fields["workload_id"]
+        if new.options.get("stopped"):
+            continue
+        if new.orders() != current[number].orders():
+            changed.add(name)
+        elif needs[name] & changed and number not in idle and project.is_selected(name):
+            new.options["rerun"] = new.options.get("rerun", 0) + 1
+            changed.add(name)
 
 
 def _drop_policies(options: Fields) -> Fields:

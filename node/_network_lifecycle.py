@@ -8,6 +8,7 @@ from .backups._apps import Apps
 from .containers._dependencies import Dependencies
 from .gateway._gateway import Gateway
 from .gateway._publisher import Publisher
+from .network._gateway_access import GatewayFilter
 from .network._log_server import LogServer
 from .network._networks import NetworkManager
 from .network._wireguard import NodeHosts
@@ -25,6 +26,7 @@ class NetworkLifecycle:
     networks: NetworkManager
     dependencies: Dependencies
     gateway: Gateway
+    gateway_filter: GatewayFilter
     log_server: LogServer
     ssh_ports: Ports
     traffic: Recorder
@@ -36,6 +38,7 @@ class NetworkLifecycle:
         workload = task.workload
         netns = self.networks.setup(workload)
         resource = self.networks.resource_of(workload)
+        self.gateway_filter.protect(netns)
         self.log_server.listen(netns)
         self.ssh_ports.listen(netns)
         self.gateway.sync()
@@ -58,6 +61,7 @@ class NetworkLifecycle:
         self.traffic.save_before_deletion(task.workload)
         self.log_server.close(netns_name := self.networks.teardown(task.workload))
         self.ssh_ports.close(netns_name)
+        self.gateway_filter.forget(netns_name)
         self.traffic.forget(netns_name)
 
 

@@ -163,7 +163,7 @@ class Builder:
     def _list_options(self, job: Job, *, pull: bool) -> list[str]:
         build = job.context.build
         options = [f"--build-arg={name}={value}" for name, value in build.args.items()]
-        options += _name_platform(job.architecture)
+        options += [*build.flags, *_name_platform(job.architecture)]
         if job.architecture and "BUILDPLATFORM" in job.context.instructions.read_stage(build.target).platform:
             # The stage that runs would get this computer's programs. One that only compiles stays native, and fast.
             options.append(f"--build-arg=BUILDPLATFORM=linux/{job.architecture}")

@@ -22,6 +22,7 @@ from ...rules.hosting._uploads import (
 )
 from ...schema import brief
 from ..compose import Build, Project, Service
+from ..compose._folder import ENV_FILES, GIT
 from ..finishing._images import ask_about
 from ..finishing._sources import Sources
 from ..placement._nodes import find_node
@@ -174,8 +175,8 @@ class BuildPlan:
             return running
         if is_uploaded(repository) and not UPLOAD_FEATURES.issubset(node.features):
             raise InputError.of([_explain_refused_upload(service.name, build, node)])
-        if read_fingerprint(running) and not record.omits_secrets:
-            _require_choice_of_secrets(context)
+        if read_fingerprint(running) and not record.omits_git:
+            _require_choice_of_secrets(context, record)
         job = Job(service, context, repository, node.architecture, fingerprint, running, is_signed)
         self.jobs.append(job)
         self.remarks += map(str, _list_notes(context, self._project))
@@ -210,9 +211,9 @@ def _require_variables(build: Build, record: BuildRecord) -> None:
         raise build.part.error(f"{reason}; set each in .env or in the shell, if only to nothing: {missing[0]}=")
 
 
-def _require_choice_of_secrets(context: BuildContext) -> None:
+def _require_choice_of_secrets(context: BuildContext, record: BuildRecord) -> None:
     """Refuse to take files out of an image that was built with them, as its program may read them."""
-    if names := _list_withheld(context):
+    if names := [name for name in _list_withheld(context) if name in (GIT, *ENV_FILES) or not record.omits_secrets]:
         reason = f"the running image may contain the secrets in {', '.join(names)}"
         ways = f"add each to .dockerignore, or if the build or the program reads it, add a line such as !{names[0]}"
         raise context.build.part.error(f"{reason}; {ways}")
@@ -233,7 +234,7 @@ def _list_notes(context: BuildContext, project: Project) -> list[Problem]:
     if withheld := _list_withheld(context):
         advice = f"if the build or the program reads one, add a line such as !{withheld[0]} to .dockerignore"
         notes.append(build.part.problem(f"these secrets stay out of the image: {', '.join(withheld)}; {advice}"))
-    if exposed := context.list_exposed([*project.files, str(context.folder / ".env")]):
+    if exposed := context.list_exposed(project.files):
         names = brief(", ".join(exposed), 200)
         notes.append(
             build.part.problem(f"its Dockerfile can copy {names} into the image; add secrets to .dockerignore")

@@ -24,12 +24,12 @@ from ...common.paths import path_exists
 from ...errors import InputError, Unavailable
 from ...schema import brief
 from ..compose import Build
+from ..compose._folder import ENV_FILES, GIT
 from ._dockerfile import DOCKERFILES, Dockerfile
 from ._ignore_file import IGNORE_FILES, IgnoreFile
 from ._key_files import KeyDetector
 from ._names import FINGERPRINT_DIGITS
 
-_GIT = ".git"
 _FINDER_FILE = ".DS_Store"  # a Mac writes it into each folder that its user looks at
 _MODE_BITS = 0o755  # the others depend on the umask of a clone
 
@@ -89,8 +89,10 @@ class BuildContext:
     @cached_property
     def omitted(self) -> set[str]:
         """The files with secrets that the builder does not get, as neither Dockerfile nor ignore file names them."""
-        secrets = set(self._find_inside(self._secret_files))
-        secrets.update(name for name in self._walk({_GIT}) if self._detector.is_key_file(self.folder / name))
+        secrets = set(self._find_inside([*self._secret_files, *(str(self.folder / name) for name in ENV_FILES)]))
+        if path_exists(self.folder / GIT) and not self._ignores(GIT):
+            secrets.add(GIT)
+        secrets.update(name for name in self._walk({GIT}) if self._detector.is_key_file(self.folder / name))
         return {name for name in secrets if not self._is_asked_for(name)}
 
     def list_exposed(self, files: Iterable[str]) -> list[str]:
@@ -115,7 +117,7 @@ class BuildContext:
 
     def compute_fingerprint(self, architecture: str) -> str:
         """Return a digest of all that goes into the image, except for what the build downloads, and ``.git``."""
-        files = {name: _describe(self.folder / name) for name in self._list_files({_GIT})}
+        files = {name: _describe(self.folder / name) for name in self._list_files({GIT})}
         return self._digest(architecture, [self.dockerfile, *self._settings], files)
 
     def take_snapshot(self, empty_folder: Path, architecture: str) -> Snapshot:
@@ -123,11 +125,11 @@ class BuildContext:
         top = empty_folder / self._top.name
         folder = top / self.folder.relative_to(self._top)
         settings = {path: top / path.relative_to(self._top) for path in (self.dockerfile, *self._settings)}
-        names = self._list_files(())
+        names = self._list_files(() if self._is_asked_for(GIT) else {GIT})
         try:
             for name in sorted(names, reverse=True):  # a folder gets its mode after its files
                 self._copy_entry(name, folder)
-            files = {name: _describe(folder / name) for name in names if _GIT not in name.split("/")}
+            files = {name: _describe(folder / name) for name in names if GIT not in name.split("/")}
             for path, copy in settings.items():
                 if path.is_file() and not copy.is_file():  # it is ignored, outside the context, or a link to such
                     copy.unlink(missing_ok=True)

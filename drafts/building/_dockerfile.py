@@ -68,8 +68,8 @@ class Dockerfile:
         return any(self._read_bind_mounts())
 
     def names(self, name: str) -> bool:
-        """Return whether it copies or mounts a file of the context by that very name."""
-        return name in self._list_sources()
+        """Return whether it copies or mounts a file of the context by that very name, or something in such a folder."""
+        return any(f"{source}/".startswith(f"{name}/") for source in self._list_sources())
 
     def may_read(self, name: str) -> bool:
         """Return whether it copies or mounts a path of the context, a folder around it, or something in it."""

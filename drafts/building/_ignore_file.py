@@ -38,8 +38,8 @@ class IgnoreFile:
         return any(rule.is_exception and _can_reach(rule.text, folder) for rule in self._rules)
 
     def asks_for(self, name: str) -> bool:
-        """Return whether an exception has the very name of a file."""
-        return any(rule.is_exception and rule.text == name for rule in self._rules)
+        """Return whether an exception has the very name of a file, or names something in such a folder."""
+        return any(rule.is_exception and f"{rule.text}/".startswith(f"{name}/") for rule in self._rules)
 
 
 def _can_reach(pattern: str, folder: Sequence[str]) -> bool:

@@ -1,11 +1,11 @@
 """The environment of a service: ``env_file`` and ``environment``."""
 
-import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from ...rules import Settings
 from ...schema import brief
+from ..inputs._variables import is_password_name
 from . import _keys as keys
 from ._interpolation import Value
 from ._project import SEAL_OVERHEAD, Reading, Service
@@ -14,7 +14,6 @@ from ._tree import Part
 
 _LIMITS = Settings()
 _MAX_VALUE_BYTES = _LIMITS.maximum_environment_bytes // 2 - SEAL_OVERHEAD  # a sealed value is written in hex
-_PASSWORD = re.compile("(?i)pass(word|wd|phrase)|secret|token|salt|credential|(pass|keys?|pw|_pwd)(?![a-z])|auth$")
 
 _Entry = tuple[Part, Value | None]  # where a variable is written, and its value; None if it is only named
 
@@ -43,11 +42,6 @@ def read_environment(reader: Reader, service: Service) -> None:
         reader.refuse(listed, f"has {count} variables; the maximum is {limit}: mount the others as a file")
 
 
-def is_password_name(name: str) -> bool:
-    """Guess by its name whether a variable holds a password or another secret."""
-    return bool(_PASSWORD.search(name))
-
-
 def holds_password(variable: str, readings: Iterable[Reading]) -> bool:
     """Guess whether a variable holds a password: by its name, or by those of the variables that read it."""
     targets = [reading.name for reading in readings if reading.field == "environment"]
@@ -55,10 +49,12 @@ def holds_password(variable: str, readings: Iterable[Reading]) -> bool:
 
 
 def list_unset_passwords(reader: Reader) -> list[str]:
-    """Return the variables with passwords that are unset, have no default, and go to a service that is new."""
+    """Return the variables with passwords that are unset, have no default, and go where no running service has them."""
     names = list[str]()
     for reading in reader.project.readings:
-        if reading.service not in reader.deployed.memory:
+        running = reader.deployed.variables.get(reading.service)
+        environment = reader.project.services[reading.service].environment
+        if running is None or (reading.name in environment and reading.name not in running):
             unset = [name for name in reading.unset if name in reader.empty or reading.refusal]
             names += [name for name in unset if name in reader.uses and holds_password(name, [reading])]
     return list(dict.fromkeys(names))

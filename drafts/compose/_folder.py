@@ -23,6 +23,9 @@ OVERRIDE_FILES = (
 )
 """The files that Docker looks for, in its order."""
 
+ENV_FILES = (".env", ".env.local")
+GIT = ".git"
+
 _MAX_ENTRIES = 1024  # of a mounted folder, with those of the folders in it
 _MAX_DEPTH = 16
 _PLACEHOLDERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "Thumbs.db", "desktop.ini", RECORD_FOLDER)
@@ -35,7 +38,13 @@ class Folder(ABC):
     """Read access to the files of a project. Names are normalized and relative, as ``conf/app.ini`` or ``.``.
 
     All methods raise `InputError` for a path that is unreadable, or leads outside the folder.
+
+    Attributes:
+        private_files: those that no listing of a folder has, as it has no ``.git``. They can be read by their names.
     """
+
+    def __init__(self) -> None:
+        self.private_files = set(ENV_FILES)
 
     def inside(self, written: str) -> str | None:
         """Normalize a path from a Compose file. Return None if it is outside the folder."""
@@ -66,8 +75,13 @@ class Folder(ABC):
         """Return the paths of the empty folders below a name, relative to it. A file has none."""
         return self._walk(name)[1] if self.kind(name) == "folder" else []
 
-    def _walk(self, name: str) -> tuple[list[str], list[str]]:
-        """Return the files and the empty folders in a folder and below it."""
+    def private_below(self, name: str) -> list[str]:
+        """Return the paths that `files_below` leaves out as they are private."""
+        return self._walk(name)[2] if self.kind(name) == "folder" else []
+
+    def _walk(self, name: str) -> tuple[list[str], list[str], list[str]]:
+        """Return the files, the empty folders and the private entries in a folder and below it."""
+        private = list[str]()
         files = list[str]()
         empty = list[str]()
         waiting = [""]
@@ -80,6 +94,8 @@ class Folder(ABC):
             if (remaining := remaining - len(entries)) < 0:
                 raise InputError(f"{brief(name)} has more than {_MAX_ENTRIES} entries; put them into the image")
             paths = [posixpath.join(inner, each) for each in entries if each not in _PLACEHOLDERS]
+            private += [path for path in paths if self._is_private(joined(name, path))]
+            paths = [path for path in paths if path not in private]
             if inner and not paths:
                 empty.append(inner)
             for path in paths:
@@ -87,7 +103,10 @@ class Folder(ABC):
                 if kind == "missing":
                     raise InputError(f"{brief(joined(name, path))} is a link to nothing; remove it")
                 (waiting if kind == "folder" else files).append(path)
-        return sorted(files), sorted(empty)
+        return sorted(files), sorted(empty), sorted(private)
+
+    def _is_private(self, name: str) -> bool:
+        return posixpath.basename(name) == GIT or name in self.private_files
 
     def sample_files(self, name: str) -> Iterator[str]:
         """Yield the names of the topmost files of a folder of any size, or that of a file. Skip what is unreadable."""
@@ -124,6 +143,7 @@ def compose_file_in(path: Path) -> Path | None:
 
 class _OnDisk(Folder):
     def __init__(self, path: Path) -> None:
+        super().__init__()
         self._root = path.resolve()
         self._as_typed = path.absolute()
 
@@ -167,6 +187,7 @@ class _OnDisk(Folder):
 
 class _InMemory(Folder):
     def __init__(self, files: Mapping[str, bytes]) -> None:
+        super().__init__()
         self._files = {name: content for path, content in files.items() if (name := self.inside(path))}
 
     def kind(self, name: str) -> Kind:

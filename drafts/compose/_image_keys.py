@@ -18,8 +18,10 @@ from . import _keys as keys
 from ._folder import joined
 from ._project import Build, Reading, Service
 from ._reader import Reader
+from ._service_keys import read_extra_hosts
 from ._tree import MAX_FILE_SIZE, Part
 
+_BUILD_TEXTS = ("context", "dockerfile", "target", "network", "shm_size")
 _URL = re.compile(r"\w+://|git@|github\.com/")
 _CODE_FILE = re.compile(
     r".*\.(?:py|rb|erb|php|[cm]?[jt]sx?|vue|svelte|astro|s?css|html|go|rs|java|kt|scala|clj|cs|exs?|c|cpp|swift|dart"
@@ -48,10 +50,13 @@ def read_builds(reader: Reader) -> None:
 def _read_pull_policy(reader: Reader, service: Service) -> None:
     part = service.part.get("pull_policy")
     with reader.at(part):
-        if service.build and reader.text(part) in ("build", "never"):
-            service.build.is_required = True
-        elif part.content:
-            reader.note(part, "is ignored: an image is pulled when it changes, or with up --pull")
+        policy = reader.text(part)
+        if policy == "never" and not service.build:
+            raise part.error("a node has only what it pulls; leave this out, or give the service a build")
+        if service.build:
+            service.build.is_required = service.build.is_required or policy in ("build", "never")
+        else:
+            service.pulls_always = policy in ("always", "daily", "weekly") or policy.startswith("every_")
 
 
 def _get_written_image(service: Service) -> str:
@@ -65,14 +70,17 @@ def _read_build(reader: Reader, service: Service) -> Build:
     build = Build(name_repository(reader.name, service.name), part)
     with reader.aside() as own, own.at(part):
         table = {"context": part} if isinstance(part.content, str) else own.table(part, keys.BUILD)
-        texts = {key: own.text(value) for key, value in table.items() if key != "args"}
+        texts = {key: own.text(value) for key, value in table.items() if key in _BUILD_TEXTS}
         build.context = texts.get("context", "").replace("\\", "/") or "."
         build.dockerfile = texts.get("dockerfile", "").replace("\\", "/")
         build.target = texts.get("target", "")
         if _URL.match(build.context):
             own.refuse(table["context"], "is a URL; clone that repository into the project, and name its folder")
         build.args = _read_args(own, part.get("args"))
-        build.no_cache = own.truth(part.get("no_cache"))
+        build.flags = [f"--{key.replace('_', '-')}={texts[key]}" for key in ("network", "shm_size") if texts.get(key)]
+        hosts = read_extra_hosts(own, part.get("extra_hosts"))
+        build.flags += [f"--add-host={name}:{address}" for name in hosts for address in hosts[name]]
+        build.no_cache = own.truth(part.get("no_cache")) or bool(part.get("no_cache_filter").content)
         build.pull = own.truth(part.get("pull"))
     own.note_unset()
     values = {name: own.variable(name) for name in own.uses}

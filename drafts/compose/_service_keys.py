@@ -10,6 +10,7 @@ from typing import Any
 from ...common.amounts import bytes_in, millicores_in, seconds_in, size_in
 from ...errors import InputError
 from ...rules import MAX_GRACE_PERIOD
+from ...rules.reservation._options import HOST_ALIAS
 from ...schema import brief
 from ..inputs._options import signal_in, whole_number
 from ..inputs._site_syntax import MAX_PORT, NOT_HTTP, tcp_ports_in
@@ -23,7 +24,6 @@ _PIECE = re.compile(r"""'([^']*)'|"((?:\\.|[^"\\])*)"|\\(.)|([^\s'"\\;&|<>]+)|(\
 _ESCAPES = {"n": "\n", "t": "\t"}
 _PORT = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
 _CORES = re.compile(r"[0-9]{1,6}(?:\.[0-9]{0,20})?|\.[0-9]{1,20}")
-_SWITCHED_OFF = re.compile(r"[:=]\s*(false|f|0)$", re.IGNORECASE)
 _RESTARTS = {"always": "", "unless-stopped": "", "any": "", "no": "no", "false": "no", "none": "no"}
 _RESTARTS |= {"on-failure": "on-failure"}
 _DATABASE_PORTS = frozenset({1433, 1521, 3306, 5432, 5672, 6379, 9042, 11211, 27017})  # also of caches and queues
@@ -50,6 +50,19 @@ def tcp_ports(reader: Reader, service: Service) -> tuple[int, ...]:
 def list_exposed_ports(reader: Reader, service: Service) -> tuple[int, ...]:
     """Return the TCP ports of ``expose``."""
     return tcp_ports_in(_Settings(reader, service).listed(service.part.get("expose")))
+
+
+def read_extra_hosts(reader: Reader, part: Part) -> dict[str, list[str]]:
+    """Return the addresses of each name: from a mapping, or from a list of ``NAME=ADDRESS`` or ``NAME:ADDRESS``."""
+    if isinstance(part.content, dict):
+        pairs = [(name, reader.text(each)) for name, listed in part.content.items() for each in listed.items()]
+    else:
+        texts = filter(None, map(reader.text, part.items()))
+        pairs = [text.partition("=" if "=" in text else ":")[::2] for text in texts]
+    hosts = dict[str, list[str]]()
+    for name, address in pairs:
+        hosts.setdefault(name.strip(), []).append(address.strip(" []"))
+    return hosts
 
 
 def set_millicores(service: Service, millicores: int) -> None:
@@ -167,6 +180,18 @@ class _Settings:
     def init(self, part: Part) -> None:
         self._set("init", self._reader.truth(part))
 
+    def tty(self, part: Part) -> None:
+        self._set("tty", self._reader.truth(part))
+
+    def stdin_open(self, part: Part) -> None:
+        self._set("stdin_open", self._reader.truth(part))
+
+    def extra_hosts(self, part: Part) -> None:
+        hosts = read_extra_hosts(self._reader, part)
+        self._set("extra_hosts", hosts)
+        if any(HOST_ALIAS in addresses for addresses in hosts.values()):
+            self._reader.note(part, f"{HOST_ALIAS} gets an address, but no app reaches the programs of its node")
+
     def shm_size(self, part: Part) -> None:
         self._set("shm_size", bytes_in(self._text(part) or "0"))
 
@@ -270,22 +295,6 @@ class _Settings:
         if count not in ("", "1"):
             raise part.error(keys.ONE_CONTAINER)
 
-    def cap_add(self, part: Part) -> None:
-        more = {self._text(each).upper().removeprefix("CAP_") for each in part.items()} - keys.DEFAULT_CAPABILITIES
-        if refused := more - keys.OPTIONAL_CAPABILITIES:
-            raise part.error(f"{brief(', '.join(sorted(refused)))}: {keys.SHARED}")
-        if more:
-            self._reader.note(
-                part, f"{', '.join(sorted(more))} is ignored: the container keeps the default capabilities"
-            )
-
-    def security_opt(self, part: Part) -> None:
-        texts = [self._text(each) for each in part.items()]
-        if not all(text.startswith("no-new-privileges") for text in texts):
-            raise part.error(keys.SHARED)
-        if texts and not _SWITCHED_OFF.search(texts[-1]):
-            self._service.settings["no_new_privileges"] = True
-
     def privileged(self, part: Part) -> None:
         if self._reader.truth(part):
             raise part.error(keys.SHARED)
@@ -299,7 +308,7 @@ class _Settings:
         if mode == "host":
             raise part.error(f"{keys.SHARED}; without it, you still reach its ports")
         if mode not in ("", "bridge", "default"):
-            raise part.error("all services share one network; leave it out, and reach the others by their names")
+            raise part.error("is not supported; leave it out, and reach the others by their names, or use networks")
 
     def platform(self, part: Part) -> None:
         if (system := self._text(part).lower().partition("/")[0]) in ("windows", "darwin", "wasi"):

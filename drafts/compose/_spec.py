@@ -14,6 +14,7 @@ def read_project_spec(project: Project) -> Spec:
         workloads=[*containers, *volumes],
         name=project.name,
         sharing=None if project.share is None else Sharing(project.share),
+        lists_names=project.lists_names,
         sealed=describe_sealed(project.shell_variables, project.files),
         locate=project.located,
     )

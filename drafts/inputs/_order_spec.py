@@ -37,6 +37,7 @@ def read_order_spec(file: OrderFile, variables: Mapping[str, str], read_file: Re
         customer_tid=int(file.fields.get("customer_tid") or 0),
         metadata=file.fields.get("metadata") or "",
         listed_options=file.listed_options,
+        lists_names=any("publish" in workload.fields for workload in workloads),
         problems=[*file.problems, *reader.problems],
         sealed=describe_sealed(reader.used_variables, reader.used_files),
         remarks=[*_warn_of_variables(completed)],

@@ -81,6 +81,7 @@ class Spec:
         replaces: the id of the reservation whose name it shares, after a move or a restore.
         sharing: the shared folders of the server; None if the customer has not named any, nor said ``none``.
         listed_options: the list ``options``, if the customer wrote one in the API's form.
+        lists_names: whether its public names are all that the app is to have.
         omits_unsealable: whether secrets for a node without a known key are left out, and not refused.
         problems: the errors that its reader found. The invalid fields are left out.
         remarks: notes and warnings for the customer.
@@ -96,6 +97,7 @@ class Spec:
     replaces: int = 0
     sharing: Sharing | None = None
     listed_options: Sequence[object] = ()
+    lists_names: bool = False
     omits_unsealable: bool = False
     problems: Sequence[Problem] = ()
     remarks: Sequence[str] = ()

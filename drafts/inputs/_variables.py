@@ -14,6 +14,7 @@ _QUOTED = re.compile(r"""'[^']*'|"(?:\\.|[^"\\])*"|\\.""", re.DOTALL)
 _OPERATOR = re.compile(r"&&|(?<!\S)(?:\|\|?|[12]?>>?|[<&](?!\S))|;(?!\S)")
 _MAX_COMMAND_LENGTH = 128 * 1024  # with its quotes; `shlex` takes quadratic time
 _ESCAPED = re.compile(r"(\\\\)|\\([$`])|\\\n")
+_PASSWORD = re.compile("(?i)pass(word|wd|phrase)|secret|token|salt|credential|(pass|keys?|pw|_pwd)(?![a-z])|auth$")
 
 
 def variables_in(text: str) -> list[str]:
@@ -70,3 +71,8 @@ def split_command(text: str) -> list[str]:
 def _unescaped(part: re.Match[str]) -> str:
     r"""Remove the backslashes that a shell removes and `shlex` keeps: in ``"\$"``, and at the end of a line."""
     return part[0] if part[0].startswith("'") else _ESCAPED.sub(r"\1\2", part[0])
+
+
+def is_password_name(name: str) -> bool:
+    """Guess by its name whether a variable holds a password or another secret."""
+    return bool(_PASSWORD.search(name))

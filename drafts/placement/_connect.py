@@ -1,7 +1,8 @@
 """Creates the network of a new reservation over its nodes and gateways."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, count
+from typing import Any
 
 from ...errors import InputError
 from ...models.documents import NodeEntry
@@ -37,7 +38,33 @@ def connect(
         if each.gateway != container.get("node_id") and {each.gateway, container.get("node_id")} & {*network.apart}
     )
     remarks = _remarks_on(manager, nodes, network, with_access=requirements.with_access)
-    return network, [*_lacking_keys(manager, nodes), *gateways.remarks(), *remarks]
+    return network, [
+        *_lacking_keys(manager, nodes),
+        *gateways.remarks(),
+        *remarks,
+        *describe_relay(manager, tid, network.fields, containers),
+    ]
+
+
+def describe_relay(
+    manager: Manager, tid: int, network: Mapping[str, Any], containers: Iterable[Mapping[str, Any]]
+) -> list[str]:
+    """Return a remark if another farmer's gateway relays the customer's devices, and so can use their addresses."""
+    hub, *others = network["network_resources"]
+    hosts = {container.get("node_id") for container in containers}
+    node_keys = {resource["wireguard_public_key"] for resource in (hub, *others)}
+    devices = {peer["public_key"] for peer in hub["peers"]} - node_keys
+    relayed = [
+        each for each in others if each["node_id"] in hosts and devices - {p["public_key"] for p in each["peers"]}
+    ]
+    if hub["node_id"] in hosts or not relayed:
+        return []
+    directory = manager.directory
+    gateway, *nodes = (directory.get_farm(directory.get_node(each["node_id"]).farm_id) for each in (hub, *relayed))
+    if gateway.threebot_id in (tid, *(farm.threebot_id for farm in nodes)):
+        return []
+    name = _names(manager, [hub["node_id"]])
+    return [f"The gateway {name} relays your devices, so its farmer can reach every port of the app, as they can."]
 
 
 def _network_for(

@@ -67,8 +67,15 @@ def route_of(manager: Manager, node_ids: Sequence[str], requested: str, names: I
     return Route(used, chosen, domain, is_public or bool(used))
 
 
-def publish(containers: Sequence[Fields], gateways: Gateways, defaults: Defaults, present: Sequence[Site] = ()) -> None:
-    """Resolve the public names of containers. A ``present`` site stays, unless it is redefined or its container goes.
+def publish(
+    containers: Sequence[Fields],
+    gateways: Gateways,
+    defaults: Defaults,
+    present: Sequence[Site] = (),
+    *,
+    keeps_present: bool = True,
+) -> None:
+    """Resolve the public names of containers. By default a ``present`` site stays, unless it is redefined.
 
     Raises:
         InputError: with the location of each name that has no gateway or no port.
@@ -93,7 +100,7 @@ def publish(containers: Sequence[Fields], gateways: Gateways, defaults: Defaults
     InputError.raise_if_any(problems)
     for container, whole in made.values():
         container.setdefault("publish", []).append(whole)
-    keep(containers, [site for site in present if all(site.name != name for name, _ in made)])
+    keep(containers, [site for site in present if keeps_present and all(site.name != name for name, _ in made)])
 
 
 def keep(containers: Iterable[Fields], sites: Sequence[Site]) -> None:

@@ -14,10 +14,12 @@ from ...models.fields import OptionFields
 from ...models.manager import Manager
 from ...rules import MAX_DEVICE_NAME, Site, registry_of
 from ..finishing._kept import Kept
+from ..finishing._passwords import seems_to_hold_password
 from ..finishing._secret_digests import Entry, has_unknown_box
 from ..inputs._defaults import names_in
 from ..inputs._site_syntax import Publication
 from ..inputs._types import RevisionFields, SignedFields, as_signed
+from ..placement._connect import describe_relay
 from ..placement._gateways import Gateways
 from ..placement._network import add_peer, entrance_of, sealed
 from ..placement._place import members_in
@@ -80,6 +82,7 @@ def edit(manager: Manager, present: RevisionBase, edits: Edits, now: int) -> Cha
                 changes = replace(changes, is_new_attempt=True)
             container = TypedEntry(fields, ensure_options(data, fields["workload_id"]))
             _check_login(container, changes, f"data_reservation.containers[{position}].flist")
+            _check_command(container, changes, f"data_reservation.containers[{position}].command")
             _edit_container(container, changes)
     for volume in data["volumes"]:
         volume["size"] = edits.sizes.get(volume["workload_id"], volume["size"])
@@ -141,6 +144,14 @@ def _check_login(container: ContainerEntry, changes: Edit, path: str) -> None:
     if changes.image and registry_of(changes.image) != registry and may_be_sealed(container, "registry_login"):
         reason = f"it may have a sealed login for {registry}, which {registry_of(changes.image)} must not get"
         raise InputError(f"{reason}; use an image of {registry}, or change it with its file", path=path)
+
+
+def _check_command(container: ContainerEntry, changes: Edit, path: str) -> None:
+    """Refuse a new command with a password. It could not be sealed without the other sealed options."""
+    command = list(changes.command or ())
+    if command != list(container.options.get("command", ())) and seems_to_hold_password(command):
+        advice = "put that into a secret variable, or change the app with its file, which seals the command"
+        raise InputError(f"the command seems to hold a password, which others could read; {advice}", path=path)
 
 
 def _edit_container(container: ContainerEntry, changes: Edit) -> None:
@@ -273,7 +284,9 @@ def add_device(manager: Manager, present: RevisionBase, name: str, public_key: s
     network = next(network for network in data["networks"] if network["workload_id"] == network_id)
     add_peer(network, public_key, manager.directory.get_node)
     data.setdefault("devices", []).append(Device(public_key, "", (), name, now).fields)
-    return propose(manager, present, data, (), now)
+    change = propose(manager, present, data, (), now)
+    remarks = describe_relay(manager, present.reply.reservation.customer_tid, network, data["containers"])
+    return replace(change, remarks=[*change.remarks, *remarks])
 
 
 def remove_device(manager: Manager, present: RevisionBase, public_key: str, now: int) -> Change:

@@ -51,6 +51,7 @@ class Change:
     sites: list[SiteStatus] = field(default_factory=list)  # the names after it; new ones are waiting
     data: list[DataChange] = field(default_factory=list)  # the folders whose data it moves, hides or deletes
     unasked: list[DataChange] = field(default_factory=list)  # those of them that it hides, though no file says so
+    unlisted_names: list[str] = field(default_factory=list)  # the public ones that it takes away, and no file had
 
     @property
     def awaited(self) -> RevisionText:

@@ -1,17 +1,19 @@
 """The public names in the next revision. The network cannot get new nodes, so the gateways are fixed."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
 
 from ...errors import InputError, printable
 from ...models.manager import Manager
 from ...rules import Site, SiteStatus, format_gwid, is_below, proof_of, sites_of
+from ...rules.hosting._signed_text import read_listed_names
 from ...schema import near_miss
 from ..inputs._defaults import names_in
 from ..inputs._site_syntax import web_name
-from ..inputs._types import Fields
+from ..inputs._types import Fields, as_signed
 from ..placement._gateways import Gateways
 from ..placement._place import members_in
-from ..placement._sites import Defaults, publish, site_named
+from ..placement._sites import Defaults, keep, publish, site_named
 from ._base import RevisionBase
 from ._propose import Change
 
@@ -22,6 +24,13 @@ _FIXED_NETWORK = (
 )
 
 
+class Unpublished(NamedTuple):
+    """The whole host names that a revision takes away."""
+
+    names: frozenset[str] = frozenset()
+    unasked: frozenset[str] = frozenset()  # those that the file's list lacks, but that a flag or a form may have added
+
+
 def republish(
     manager: Manager,
     present: RevisionBase,
@@ -29,10 +38,13 @@ def republish(
     requested: str,
     defaults: Defaults,
     unpublish: Sequence[str],
-) -> set[str]:
-    """Resolve the public names of matched containers. They keep their current names, except those to ``unpublish``.
+    *,
+    is_whole: bool,
+) -> Unpublished:
+    """Resolve the public names of matched containers.
 
-    Return those as whole host names.
+    They keep their current names, except those to ``unpublish``, and those that the file has listed and no longer
+    does. If its list ``is_whole``, they keep no others either.
     """
 
     def find_ports(container: Mapping[str, object]) -> Sequence[int]:
@@ -42,12 +54,18 @@ def republish(
     latest_sites = present.latest_sites()
     removed_names = _find_host_names(unpublish, [*latest_sites, *present.current.sites], gateways)
     remaining_sites = [site for site in latest_sites if site.name not in removed_names]
-    publish(containers, gateways, defaults._replace(ports_of=find_ports), remaining_sites)
+    publish(containers, gateways, defaults._replace(ports_of=find_ports), remaining_sites, keeps_present=False)
+    stated = {publication.name for _, publication in names_in({"containers": containers})}
+    ids = {container["workload_id"] for container in as_signed({"containers": containers})["containers"]}
+    unstated = {site.name for site in remaining_sites if site.workload_id in ids} - stated
+    were_listed = {*read_listed_names(present.current.text), *read_listed_names(present.newest.text)}
+    dropped = unstated if is_whole else unstated & were_listed
+    keep(containers, [site for site in remaining_sites if site.name in unstated - dropped])
     for _, publication in names_in({"containers": containers}):
         if publication.name in removed_names:
             message = f"publishes {publication.name}, which is to be removed; take it out here"
             raise InputError.of([publication.problem(message)])
-    return removed_names
+    return Unpublished(frozenset(removed_names | dropped), frozenset(dropped - were_listed))
 
 
 def sites_after(manager: Manager, change: Change) -> list[SiteStatus]:

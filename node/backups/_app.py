@@ -29,6 +29,7 @@ from ...rules import (
 )
 from ...rules.hosting._signed_text import read_awaits_data, read_deleted_logs, read_name, read_needs_snapshot
 from ...rules.hosting._uploads import find_code_volume, list_uploaded_digests
+from ..network._gateway_access import GatewayAccess, plan_gateway_access
 from ..system._tasks import Task, Tasks
 from ..system._workload import LocalWorkload
 from ..trust._store import Origin, Text
@@ -52,6 +53,7 @@ class Revision:
     awaits_data: bool
     needs_snapshot: int  # the revision that must not go on without one
     deleted_logs: frozenset[str]  # those of databases that it may delete, as SERVICE:PATH in lower case
+    gateway_access: Mapping[str, GatewayAccess]  # by the names of its networks
     arrived: float = field(default_factory=time.monotonic)
 
 
@@ -88,6 +90,7 @@ def read_revision(text: Text, case: Case) -> Revision:
         awaits_data=bool(read_awaits_data(text.json)),
         needs_snapshot=read_needs_snapshot(text.json),
         deleted_logs=frozenset(label.lower() for label in read_deleted_logs(text.json)),
+        gateway_access=dict(plan_gateway_access(case)),
     )
 
 

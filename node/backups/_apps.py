@@ -12,6 +12,7 @@ from ...client import InProgress
 from ...rules import Case
 from ...rules.hosting._uploads import CODE_REPORT
 from ...rules.validation._common_files import list_awaited_jobs
+from ..network._gateway_access import GatewayAccess
 from ..system._tasks import State, Task, Tasks
 from ..system._workload import LocalWorkload
 from ..trust._store import Origin, Text
@@ -98,6 +99,11 @@ class Apps:
         app = self.find(workload)
         published = app.revision.published if app else ()
         return {port for gwid, port in published if gwid == workload.gwid}
+
+    def find_gateway_access(self, network: LocalWorkload) -> GatewayAccess | None:
+        """Return what the current revision lets the gateways of a network reach; None if it has no gateway."""
+        app = self.find(network)
+        return app.revision.gateway_access.get(network.spec["name"]) if app else None
 
     def is_stopped(self, workload: LocalWorkload) -> bool:
         """Return whether all services of a workload's reservation are stopped, on whichever node."""

@@ -19,11 +19,12 @@ from ...host import Check, State
 from ..firewalls._listeners import find_rivals
 from ..firewalls._openings import Needs, UnknownRule, describe_blockages, find_possible_blockages
 from ..gateway._caddy import PORTS, read_setup
+from ..network._segments import RULES as SEGMENT_RULES
 from ..reach._ports import read_open_ports
 from ..ssh import check_port
 from ..system._loop_disks import make_traversable
 from ..system._podman_storage import machine_settings
-from ..system._process import CommandTimeout
+from ..system._process import CommandTimeout, run
 from ..traffic._mail import is_mail_open_by_default
 from ._container import SignalsBlocked, run_test_container
 from ._space import check_space, nearest_existing
@@ -85,6 +86,7 @@ def examine(
     yield from found
     if all(check.state != WRONG for check in found if check.name in ("rights", "programs", "podman")):
         yield _container(Path(mkdtemp(prefix="workloadmanager-", dir="/var/tmp")).resolve())
+        yield from _check_bridge_filter()
         needs = Needs((ssh_port, server_port))
         if gateway := read_setup(folder / "gateway"):
             needs = Needs((*PORTS, *needs.tcp_ports), web_address=gateway.options.listen)
@@ -96,6 +98,15 @@ def examine(
     yield from check_space(folder)
     yield from _file_system(folder)
     yield _clock(system)
+
+
+def _check_bridge_filter() -> Iterator[Check]:
+    """Try the rules of separate networks, in a network namespace of their own."""
+    try:
+        run("unshare", "--net", "nft", "-f", "-", stdin=SEGMENT_RULES, timeout=CHECK_TIMEOUT)
+    except RuntimeError as error:
+        sentence = f"nftables cannot filter bridges, so apps with separate or shared networks fail: {error}"
+        yield Check("kernel", WARNING, sentence, "use a kernel with CONFIG_NF_TABLES_BRIDGE, such as Debian's")
 
 
 def _check_open_ports(folder: Path) -> Iterator[Check]:

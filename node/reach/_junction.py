@@ -17,11 +17,11 @@ from string import Template
 from typing import NamedTuple
 
 from ..network._lan import nft_list
-from ..network._namespace import DIRECT_LINK, list_links, path_of_netns, prefix_of_customer
+from ..network._namespace import DIRECT_LINK, SHARED_LINK, list_links, path_of_netns, prefix_of_customer
+from ..network._segments import MARKS
 from ..system._process import enter_netns, hash_name, ip, ip_batch, run
 from ._members import Member
 
-_LINK = "shared"  # in the namespace of an app
 _SENT = "0x776d7301"  # marks what a member has sent from its own address
 _RECEIVED = "0x776d7302"  # marks what only a member may get
 
@@ -42,20 +42,20 @@ table bridge shared {{
 }}
 table inet shared {{
   chain untracked {{ type filter hook prerouting priority raw;
-    iifname "{_LINK}" notrack accept
+    iifname "{SHARED_LINK}" notrack accept
     $untracked
   }}
   chain networks {{
     $networks
   }}
   chain forward {{ type filter hook forward priority filter;
-    oifname "{_LINK}" meta mark {_SENT} jump networks
-    oifname "{_LINK}" reject
-    iifname "{_LINK}" oifname "bridge" meta mark set {_RECEIVED} jump networks
-    iifname "{_LINK}" drop
+    oifname "{SHARED_LINK}" meta mark & {0xFFFFFFFF ^ MARKS} == {_SENT} jump networks
+    oifname "{SHARED_LINK}" reject
+    iifname "{SHARED_LINK}" oifname "bridge" meta mark set {_RECEIVED} jump networks
+    iifname "{SHARED_LINK}" drop
   }}
-  chain input {{ type filter hook input priority filter; iifname "{_LINK}" drop; }}
-  chain output {{ type filter hook output priority filter; oifname "{_LINK}" drop; }}
+  chain input {{ type filter hook input priority filter; iifname "{SHARED_LINK}" drop; }}
+  chain output {{ type filter hook output priority filter; oifname "{SHARED_LINK}" drop; }}
 }}
 """)
 
@@ -95,7 +95,7 @@ class Junctions:
             ip(f"netns delete {junction.name}")
 
     def _connect(self, path: Path, junction: str, veth: str, link: _Link) -> None:
-        ends = {veth: junction, _LINK: str(path)}
+        ends = {veth: junction, SHARED_LINK: str(path)}
         present = [name for name, where in ends.items() if name in list_links(where)]
         is_whole = len(present) == len(ends)
         if is_whole and self._written.get(path.name) == link:
@@ -105,9 +105,12 @@ class Junctions:
         if not is_whole:
             for name in present:  # its peer is in a namespace that was deleted by hand
                 ip(f"link delete {name}", ends[name])
-            ip(f"link add {veth} {DIRECT_LINK} type veth peer name {_LINK} {DIRECT_LINK} netns {path.name}", junction)
+            ip(
+                f"link add {veth} {DIRECT_LINK} type veth peer name {SHARED_LINK} {DIRECT_LINK} netns {path.name}",
+                junction,
+            )
         _set_routes(junction, veth, link.own)
-        _set_routes(str(path), _LINK, link.others)
+        _set_routes(str(path), SHARED_LINK, link.others)
         self._written[path.name] = link
 
 

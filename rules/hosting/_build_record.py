@@ -12,6 +12,7 @@ _COPIED = "build.copied."
 _LISTS_COPIED = "build.lists_copied"
 _VARIABLE = "build.variable."
 _OMITS_SECRETS = "build.omits_secrets"
+_OMITS_GIT = "build.omits_git"
 _HAS_POLICIES = "build.has_policies"
 _NO_DIGEST = "".zfill(32)
 
@@ -25,6 +26,7 @@ class BuildRecord(NamedTuple):
     fixed_code: tuple[str, ...] = ()  # mounts that are left out, too, but get no data: files and read-only folders
     copied_folders: tuple[str, ...] | None = None  # the writable folders that are copies; None if that is not noted
     has_policies: bool = False  # whether it has all that its file says about restarts; version 0.22 left some out
+    omits_git: bool = False  # whether ``.git`` and each ``.env`` were kept out, too; version 0.22 let them in
 
     @classmethod
     def read(cls, labels: Collection[str]) -> Self:
@@ -34,7 +36,10 @@ class BuildRecord(NamedTuple):
         fixed_code = tuple(label.removeprefix(_FIXED_CODE) for label in labels if label.startswith(_FIXED_CODE))
         copied = tuple(label.removeprefix(_COPIED) for label in labels if label.startswith(_COPIED))
         copied_folders = copied if _LISTS_COPIED in labels else None
-        return cls(folders, variables, _OMITS_SECRETS in labels, fixed_code, copied_folders, _HAS_POLICIES in labels)
+        omits_secrets, has_policies, omits_git = (
+            label in labels for label in (_OMITS_SECRETS, _HAS_POLICIES, _OMITS_GIT)
+        )
+        return cls(folders, variables, omits_secrets, fixed_code, copied_folders, has_policies, omits_git)
 
     def as_labels(self) -> dict[str, str]:
         """Return its entries for the option ``secrets``."""
@@ -45,6 +50,8 @@ class BuildRecord(NamedTuple):
             labels += [_LISTS_COPIED, *(f"{_COPIED}{folder}" for folder in self.copied_folders)]
         if self.omits_secrets:
             labels.append(_OMITS_SECRETS)
+        if self.omits_git:
+            labels.append(_OMITS_GIT)
         if self.has_policies:
             labels.append(_HAS_POLICIES)
         return dict.fromkeys(labels, _NO_DIGEST)

@@ -11,7 +11,7 @@ from ...models.documents import Container
 from ..reservation._backups import DEFAULT_KEEP_DAYS, RECOVERY_FEATURE
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
-from ..reservation._options import FILLED_FEATURE, OPTION_FEATURES, RESTARTS_FEATURE
+from ..reservation._options import FILLED_FEATURE, HARDENING_FEATURE, OPTION_FEATURES, RESTARTS_FEATURE
 from ..status._pools import Pool
 from ._registries import may_pull_from, registry_of
 from ._uploads import UPLOAD_FEATURE, is_uploaded
@@ -24,6 +24,7 @@ IMAGES = ("docker", "flist")
 
 _OTHERS = "workloadmanager node list shows what other nodes offer"
 _FIRST_USER_PORT = 1024
+_LATE_FEATURES = (RESTARTS_FEATURE, HARDENING_FEATURE, "tty", "extra_hosts")  # a node of 0.22 refuses their options
 _FEATURES_OF_0_9 = {"options", "networks", "change"}
 _FEATURES_OF_0_17 = _FEATURES_OF_0_9 | {"stop", "mounts", "hostname", "grace", "backup"}
 
@@ -171,7 +172,7 @@ def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, A
 def is_outdated(node: "Availability | FoundNode") -> bool:
     """Return whether a node is too old for new orders.
 
-    Nodes say no version up to 0.22, and those of other makers never do. So the features of our releases tell them apart.
+    Nodes say no version up to 0.22, and those of other makers never do. The features of our releases tell them apart.
     """
     if node.version:
         return is_too_old(node.version)
@@ -185,20 +186,20 @@ def check_versions(workloads: Sequence[WorkloadRef], nodes: Mapping[str, Availab
 
     A gateway verifies the whole text, too, and refuses the options of other nodes if it cannot read them.
     """
-    hosts = {ref.workload.node_id for ref in workloads if _has_restart_options(ref)}
+    hosts = {ref.workload.node_id for ref in workloads if ref.kind is WorkloadKind.container}
+    needed = {feature for ref in workloads for feature in _list_features(ref)}.intersection(_LATE_FEATURES)
     paths = {node_id: ref.node_path(index) for ref in workloads for index, node_id in enumerate(ref.node_ids)}
     for node_id, path in paths.items():
         node = nodes.get(node_id, AVAILABLE)
         if is_outdated(node):
             yield Problem(f"node {node_id!r} gets no orders and no changes until its farmer upgrades it", path)
-        elif hosts and node_id not in hosts and node.architecture and RESTARTS_FEATURE not in node.features:
+        elif node_id not in hosts and node.architecture and not needed.issubset(node.features):
             advice = "its farmer has to upgrade it, or choose another gateway"
-            yield Problem(f"node {node_id!r} cannot read the restart policies of this app; {advice}", path)
+            yield Problem(f"node {node_id!r} cannot read the settings of this app; {advice}", path)
 
 
-def _has_restart_options(ref: WorkloadRef) -> bool:
-    names = [name for name, feature in OPTION_FEATURES.items() if feature == RESTARTS_FEATURE]
-    return any(getattr(ref.options, name, None) for name in names)
+def _list_features(ref: WorkloadRef) -> list[str]:
+    return [feature for name, feature in OPTION_FEATURES.items() if getattr(ref.options, name, None)]
 
 
 def _list_unsupported_options(ref: WorkloadRef, features: Collection[str]) -> list[str]:

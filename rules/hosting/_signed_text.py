@@ -7,7 +7,7 @@ The models keep their md5, so newer fields travel only in the JSON text that the
 - ``publish``, whose entries `read_sites` reads
 - ``share`` and ``missing_folders``, which are a `Sharing`
 - ``prices``, ``grace``, ``kept``, ``replaces``, ``resume``, ``down``, ``awaits_data``, ``needs_snapshot``,
-  ``delete_logs`` and ``renews_from_balance``
+  ``delete_logs``, ``listed_names`` and ``renews_from_balance``
 
 ``docs/reference/registration.md`` describes them.
 """
@@ -34,6 +34,7 @@ MAX_DEVICE_NAME = 60
 AWAITS_DATA = "awaits_data"
 NEEDS_SNAPSHOT = "needs_snapshot"
 DELETE_LOGS = "delete_logs"
+LISTED_NAMES = "listed_names"
 RENEWS_FROM_BALANCE = "renews_from_balance"
 
 _LISTS: Mapping[str, Callable[[object], tuple[Any, list[Problem]]]] = {"options": read_options, "publish": read_sites}
@@ -196,7 +197,16 @@ def read_needs_snapshot(json: str) -> int:
 
 def read_deleted_logs(json: str) -> list[str]:
     """Return the logs of databases that a revision may delete, each as ``SERVICE:PATH``."""
-    listed = parse_json_object(json, "json").get(DELETE_LOGS) if DELETE_LOGS in json else None
+    return _read_strings(json, DELETE_LOGS)
+
+
+def read_listed_names(json: str) -> list[str]:
+    """Return those of the public names that a Compose file has listed."""
+    return _read_strings(json, LISTED_NAMES)
+
+
+def _read_strings(json: str, field: str) -> list[str]:
+    listed = parse_json_object(json, "json").get(field) if field in json else None
     if not isinstance(listed, list):
         return []
     return [label for label in listed if isinstance(label, str)]

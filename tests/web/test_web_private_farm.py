@@ -178,11 +178,11 @@ def review_file(world, visit, service, rest=""):
 
 
 def test_her_review_begins_with_what_opens_to_everybody_and_what_has_no_backups(new_world, visit):
-    service = "ports: ['222:22'], volumes: [data:/data], logging: {driver: syslog}"
+    service = "ports: ['222:22'], volumes: [data:/data], labels: {a: b}"
     review = review_file(new_world, visit, service, "volumes: {data: {}}\nx-workloadmanager: {open: [git]}")
     assert review.startswith(" forge git opens 222/tcp → 22 to everybody, over IPv4; IPv6 stays closed. No backups")
     assert review.count("git opens") == 1
-    assert "What is ignored in the file Line 1, services.git.logging" in review
+    assert "What is ignored in the file Line 1, services.git.labels" in review
 
 
 def test_her_review_leaves_out_what_does_not_concern_her_or_her_app(new_world, visit):

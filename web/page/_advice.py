@@ -13,7 +13,6 @@ _REWORDINGS = {
     r"server, give --share": "server, add x-workloadmanager: {share: [PATH]}",
     r"by its path, with --share": "by its path, with x-workloadmanager: {share: [PATH]}",
     r"there, give (them|that) to setup": r"in a terminal there, give \1 to workloadmanager setup",
-    r"with up --pull": "with Update… on the page of the app",
     r"mem_limit or --memory": "mem_limit",
     r", or --force-recreate": "",
     r"with up --max-pause or in": "in",

@@ -4,6 +4,7 @@ _mounts   reads each mount, and decides whether it is a volume, a copy or shared
 _copies   the files of copies, configs and secrets
 _filled   which volumes get the project's files
 _empty_folders  the empty folders among those files
+_private_files  what a mounted folder leaves out, such as ``.git``
 _volumes  which volume a mount gets: the one that it has already, that of the same folder, or a new one
 _shares   which mounts get the real folders of the customer's own server
 _resolv_conf  the file that ``dns``, ``dns_search`` and ``dns_opt`` make

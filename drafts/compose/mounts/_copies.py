@@ -6,6 +6,7 @@ from dataclasses import replace
 from ....errors import InputError
 from ....rules import MAX_FILES_BYTES, File
 from ....schema import brief, near_miss
+from ...inputs._options import whole_number
 from .. import _keys as keys
 from .._folder import joined
 from .._project import Reading, Service
@@ -94,16 +95,20 @@ class Copies:
             written = self._reader.text(given["file"]).replace("\\", "/")
             local = self._reader.folder.inside(written)
             if local is None or self._reader.folder.kind(local) != "file":
-                return self.add_missing(service, given["file"], written, target)
-            self._copy(service, local, [""], target)
-            if key == "secrets":
-                self._reader.project.secret_files.append(local)
+                self.add_missing(service, given["file"], written, target)
+            else:
+                self._copy(service, local, [""], target)
+                self._reader.project.secret_files += [local] if key == "secrets" else []
         else:
             self._write(service, about, target)
-        service.copies[target] = f"{key}.{name}"
-        if (mode := self._reader.text(part.get("mode"))) and not (part.get("uid").content or part.get("gid").content):
+        if target in service.files:
+            service.copies[target] = f"{key}.{name}"
+        mode, user, group = (self._reader.text(part.get(each)) for each in ("mode", "uid", "gid"))
+        if user or group:  # beside the sealed file, so that a computer that lacks it can change them
+            owner = [whole_number(user or "0"), whole_number(group or "0"), read_mode(mode or "0444") & 0o777]
+            service.settings.setdefault("owners", {})[target] = owner
+        elif mode and target in service.files:
             service.files[target] = File(service.files[target].content, read_mode(mode) & 0o777)
-        return None
 
     def _write(self, service: Service, about: Part, target: str) -> None:
         """Add a file with the ``content`` of a config, or with the variable that its ``environment`` names."""

@@ -21,6 +21,7 @@ from ._copies import CannotCopy, Copies, is_external, read_mode
 from ._empty_folders import EmptyFolders
 from ._filled import Bind, FilledVolumes
 from ._names import CLOCK_PATH, SYSTEM_PATH, is_data, is_file_name, is_only_read, may_be_folder
+from ._private_files import report_private_files
 from ._resolv_conf import read_dns
 from ._shares import Shares, advise_sharing
 from ._volumes import Volumes
@@ -140,7 +141,16 @@ class Mounts:
                 elif self._hides_code(service, target, mount, left_out) or not self._add(service, target, mount):
                     left_out.add(target)
                     self._note_code(service, target, mount)
+                elif mount.source and not mount.is_volume:
+                    self._report_private_files(service, target, mount)
         read_dns(self._reader, service, self._mounts[service.name].keys() - left_out)
+
+    def _report_private_files(self, service: Service, target: str, mount: _Mount) -> None:
+        bind = self._describe_bind(service, target, mount.source)
+        if bind.name and (bind.sent or target in service.copies or target in service.filled):
+            named = {_normalize(other.source) for other in self._mounts[service.name].values()}
+            with suppress(InputError):  # the folder is too large, and the service gets none of it
+                self._sources.update(report_private_files(self._reader, bind, mount.part, {*named, *self._skipped}))
 
     def _add(self, service: Service, target: str, mount: _Mount) -> bool:
         """Add a mount. Return False if it cannot be copied, but is code that the built image has."""
@@ -237,9 +247,20 @@ class Mounts:
             kind = "bind"
             source, options_of_device = device
             is_read_only = is_read_only or "ro" in options_of_device
+        if kind == "volume":
+            self._refuse_nocopy(service, part, target)
         if kind == "bind":
             return target, _Mount(part, partial(self._bind, service, part, source), is_read_only, source)
         return target, _Mount(part, partial(self._volume, service, part, source), is_read_only, source, is_volume=True)
+
+    def _refuse_nocopy(self, service: Service, part: Part, target: str) -> None:
+        """Refuse a new mount that is to stay without the image's files."""
+        if isinstance(part.content, dict):
+            is_asked = self._reader.truth(part.get("volume").get("nocopy"))
+        else:
+            is_asked = "nocopy" in self._text(part).rpartition(":")[2].split(",")
+        if is_asked and target not in self._reader.deployed.mounts.get(service.name, {}):
+            raise part.error("an empty volume always gets the files that the image has there; leave nocopy out")
 
     def _read_device(self, name: str) -> tuple[str, list[str]] | None:
         """Return the folder and the mount options of a named volume whose ``driver_opts`` only bind that folder."""

@@ -45,6 +45,8 @@ def test_another_clone_of_the_same_code_changes_nothing_and_needs_no_flag(shop, 
     os.utime(clone / "index.html", (0, 0))
     monkeypatch.chdir(clone)
     assert "Nothing differs" in shop.up().out
+    assert "may contain the secrets in .git" in shop.up("--build", 1).err, "it was ordered by its name, and not built"
+    (clone / ".git").rmdir()
     assert [list(plan(shop, flag)) for flag in ("", "--build", "--pull")] == [[], ["web"], ["web"]]
 
 
@@ -123,9 +125,9 @@ def test_the_plan_names_the_secrets_that_could_get_into_the_image(shop):
     shop.write("TOKEN=1", ".env")
     out = shop.up(f"{REGISTRY} --dry-run").out
     assert "variables of your shell: PASSWORD" in out
-    assert "can copy .env" in out
+    assert "stay out of the image: .env" in out
     shop.write("\ufeff.env\r\n", ".dockerignore")
-    assert "can copy .env" not in shop.up(f"{REGISTRY} --dry-run").out
+    assert "stay out of the image" not in shop.up(f"{REGISTRY} --dry-run").out
 
 
 @pytest.mark.parametrize(

@@ -101,6 +101,16 @@ def test_a_secret_goes_into_the_build_if_the_dockerfile_or_an_exception_names_it
     assert list_built_files() == {*CODE, ".dockerignore", ".env", ".env.production"}
 
 
+@pytest.mark.parametrize(("instruction", "is_sent"), [("", False), ("COPY .git/HEAD /version", True)])
+def test_the_builder_gets_git_only_if_it_is_named_and_no_unused_dotenv(shop, instruction, is_sent):
+    Path(".git").mkdir()
+    shop.write("ref: main", ".git/HEAD")
+    shop.write("UNUSED=1", ".env")
+    shop.write(f"FROM busybox\nCOPY . /app\n{instruction}", "Dockerfile")
+    assert f"stay out of the image: .env{';' if is_sent else ', .git;'}" in shop.up(REGISTRY).out
+    assert list_built_files() == CODE | ({".git", "HEAD"} if is_sent else set())
+
+
 @pytest.mark.parametrize("line", [".env", "!.env"])
 def test_an_image_that_may_have_a_secret_does_not_lose_it_without_her_word(shop, line):
     shop.write("services: {web: {build: ., env_file: .env}}")

@@ -65,7 +65,6 @@ def test_the_key_that_a_note_advises_works_once_it_is_pasted(submit, path, file,
     [
         (GIT % 'ports: ["22"]', "cannot get a public name, which is for websites; on your own server, x-workloadm"),
         (GIT % "" + "x-workloadmanager: {open: none}\nx-workloadmanager: {join: none}", "put all its keys into one"),
-        (GIT % "pull_policy: always", "or with Update… on the page of the app."),
         (GIT % "external_links: [db]", "give both apps x-workloadmanager: {join: [NETWORK]}, and"),
         (GIT % "mem_limit: 64m, environment: [NODE_OPTIONS=--max-old-space-size=512]", "MiB, with mem_limit."),
         (GIT % 'ports: ["80:80"]' + "x-workloadmanager: {open: [git]}", "use a public name for a website, and x-"),

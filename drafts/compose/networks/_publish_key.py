@@ -3,21 +3,22 @@
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
-from ...errors import InputError
-from ...rules import MAX_SITES
-from ...schema import brief, near_miss
-from ..inputs._site_syntax import TOO_MANY, Publication, port_in, truth_of, web_name
+from ....errors import InputError
+from ....rules import MAX_SITES
+from ....schema import brief, near_miss
+from ...inputs._site_syntax import TOO_MANY, Publication, port_in, truth_of, web_name
+from .._project import Service
+from .._reader import LimitExceeded, Reader
+from .._service_keys import list_exposed_ports, tcp_ports
+from .._tree import Part
 from ._open_key import find_mapped_port
-from ._project import Service
-from ._reader import LimitExceeded, Reader
-from ._service_keys import list_exposed_ports, tcp_ports
-from ._tree import Part
 
 _FORM = "the form is SERVICE[:PORT][=NAME]"
 
 
 def read_names(reader: Reader, listed: Part, given: Sequence[str], left_out: Collection[str]) -> None:
     """Add public names to the services. A name ``given`` on the command line replaces the same one in the file."""
+    reader.project.lists_names = listed.content is not None
     found = list[tuple[Service, Publication]]()
     for part, text in _entries(reader, listed, given):
         with reader.at(part):
@@ -42,7 +43,7 @@ def _entries(reader: Reader, listed: Part, given: Sequence[str]) -> Iterator[tup
                     for part in names.items() or [names]:
                         if (truth := truth_of(name := reader.text(part))) is not False:
                             yield part, f"{key}={'' if truth else name}"
-            elif text := reader.text(table):
+            elif (text := reader.text(table)) and (text != "none" or text in reader.project.services):
                 yield table, text
     yield from ((Part(text, "--publish"), text) for text in given)
 

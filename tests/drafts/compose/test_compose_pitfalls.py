@@ -104,9 +104,3 @@ def test_a_service_that_relies_on_a_proxy_for_its_protection_gets_a_note(fields,
 def test_only_a_port_that_may_have_a_website_is_advised_to_be_published(port, next_step):
     (note,) = project_of(service_with(f"ports: [{port}]")).notes
     assert note.next_step == next_step
-
-
-@pytest.mark.parametrize(("internal", "is_noted"), [("true", True), ("false", False)])
-def test_the_services_of_an_internal_network_are_said_to_reach_the_internet(internal, is_noted):
-    text = f"{service_with('networks: [back]')}networks: {{back: {{internal: {internal}}}}}"
-    assert any("can reach the internet" in note.message for note in project_of(text).notes) == is_noted

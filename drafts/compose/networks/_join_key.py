@@ -4,16 +4,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from ...common.amounts import truth_in
-from ...errors import InputError
-from ...rules import MAX_ALIAS, name_problem
-from ...schema import brief, near_miss
-from ._project import Service
-from ._reader import Reader
-from ._tree import Part
+from ....errors import InputError
+from ....rules import MAX_ALIAS, name_problem
+from ....schema import brief, near_miss
+from .._project import Service
+from .._reader import Reader
+from .._tree import Part
 
-_DEFAULT = "default"
-_ONE_NETWORK = "is ignored: all services share one network, and no other project is in it"
+DEFAULT_NETWORK = "default"
 
 _Members = Mapping[str, Part]
 """The services of a network, each with what it says of that."""
@@ -32,7 +30,7 @@ class _Network(NamedTuple):
         if self.name:
             return [self.name]
         prefixed = f"{project}_{self.key}".lower()
-        return [prefixed] if self.key == _DEFAULT else [prefixed, self.key.lower()]
+        return [prefixed] if self.key == DEFAULT_NETWORK else [prefixed, self.key.lower()]
 
 
 def read_shared_networks(reader: Reader, key: Part, flags: Sequence[str]) -> None:
@@ -65,17 +63,18 @@ def read_shared_networks(reader: Reader, key: Part, flags: Sequence[str]) -> Non
 def _read_networks(reader: Reader) -> list[_Network]:
     """Return the declared and the used networks. Nothing about them is an error until one is joined."""
     declared = reader.top.get("networks")
-    members: dict[str, dict[str, Part]] = {_DEFAULT: {}}
+    members: dict[str, dict[str, Part]] = {DEFAULT_NETWORK: {}}
     with suppress(InputError):
         members |= {key: {} for key in declared.fields()}
     for name, service in reader.project.services.items():
         with reader.aside() as quiet, quiet.at(service.part):
-            for key, part in (service.part.get("networks").named() or {_DEFAULT: Part(None)}).items():
+            for key, part in (service.part.get("networks").named() or {DEFAULT_NETWORK: Part(None)}).items():
                 members.setdefault(quiet.text(Part(key)), {})[name] = part
-    return [_Network(key, declared.get(key), _read_name(reader, key), listed) for key, listed in members.items()]
+    return [_Network(key, declared.get(key), read_network_name(reader, key), listed) for key, listed in members.items()]
 
 
-def _read_name(reader: Reader, key: str) -> str:
+def read_network_name(reader: Reader, key: str) -> str:
+    """Return the name of a network in lower case; empty unless it has one of its own, or is external."""
     part = reader.top.get("networks").get(key)
     external = part.get("external")
     name = ""
@@ -96,12 +95,12 @@ def _find_members(reader: Reader, networks: Sequence[_Network], name: str) -> _M
 
 def _list_written(networks: Sequence[_Network]) -> list[str]:
     """Return the networks that the file names."""
-    return [network.name or network.key for network in networks if network.name or network.key != _DEFAULT]
+    return [network.name or network.key for network in networks if network.name or network.key != DEFAULT_NETWORK]
 
 
 def _takes_all(networks: Sequence[_Network], name: str) -> bool:
     """Return whether all services can join a network that the file does not have."""
-    return name.endswith(f"_{_DEFAULT}") or not _list_written(networks)
+    return name.endswith(f"_{DEFAULT_NETWORK}") or not _list_written(networks)
 
 
 def _resolve(reader: Reader, networks: Sequence[_Network], typed: str) -> tuple[str, _Members]:
@@ -149,23 +148,10 @@ def _iter_names(reader: Reader, service: Service, membership: Part) -> Iterator[
 
 
 def _note_networks(reader: Reader, networks: Sequence[_Network]) -> None:
-    """Note what is ignored, and name the flag for each network that is meant for other apps."""
+    """Name the flag for each network that is meant for other apps."""
     services = reader.project.services.values()
     joined = {name for service in services for name in service.shared_networks}
     suggested = [network for network in networks if network.members and network.name and network.name not in joined]
     for network in suggested:
         advice = f"to meet your other apps there, add --join {brief(network.name, 80)}"
-        reader.note(network.part, f"is ignored: no other app is in it; {advice}")
-    for network in networks:
-        internal = network.part.get("internal")
-        if isinstance(internal.content, str) and internal.content and truth_in(internal.content) is not False:
-            reader.note(internal, "is ignored: the services of this network can reach the internet")
-    declared = reader.top.get("networks")
-    if joined or suggested:
-        if len([network for network in networks if network.members]) > 1:
-            reader.note(declared, "all services of this app also share one network")
-    elif declared.content:
-        reader.note(declared, _ONE_NETWORK)
-    else:
-        for name in {name for network in networks if network.key != _DEFAULT for name in network.members}:
-            reader.note(reader.project.services[name].part.get("networks"), _ONE_NETWORK)
+        reader.note(network.part, f"no other app is in it; {advice}")

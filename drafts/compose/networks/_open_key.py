@@ -6,13 +6,13 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from ...errors import InputError
-from ...rules.hosting._option_labels import describe_ports, split_port
-from ...schema import brief, near_miss
-from ..inputs._site_syntax import MAX_PORT, NOT_HTTP
-from ._project import Service
-from ._reader import Reader
-from ._tree import Part
+from ....errors import InputError
+from ....rules.hosting._option_labels import describe_ports, split_port
+from ....schema import brief, near_miss
+from ...inputs._site_syntax import MAX_PORT, NOT_HTTP
+from .._project import Service
+from .._reader import Reader
+from .._tree import Part
 
 _RANGE = re.compile("([0-9]{1,5})(?:-([0-9]{1,5}))?")
 _ALL_ADDRESSES = ("", "0.0.0.0", "::", "[::]")  # noqa: S104 - as a file names them
