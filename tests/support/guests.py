@@ -2,12 +2,12 @@
 
 from dataclasses import replace
 
-from workloadmanager.server import Gedis
-
 
 def opened(gedis):
     """Return options of the server, or an address, with `insecure`; those with `closed` stay as they are."""
-    options = Gedis.of(gedis)
+    from workloadmanager.server import Gedis
+
+    options = Gedis.of(gedis) if gedis else Gedis(listen=())
     return options if options.closed else replace(options, insecure=True)
 
 
@@ -15,4 +15,4 @@ def with_guests(settings):
     """Return the arguments of `start` so that its server is `opened`, if it has one."""
     if "gedis" not in settings and "http" not in settings:
         return settings
-    return settings | {"gedis": opened(settings.get("gedis", Gedis(listen=())))}
+    return settings | {"gedis": opened(settings.get("gedis"))}

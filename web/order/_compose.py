@@ -141,16 +141,23 @@ class ComposeForm(OrderForm):
         return self.given.get(name, "").strip()
 
     def targets(self) -> list[tuple[str, str]]:
-        """Return the ports that a web address can lead to, as ``(value, label)``. Likely websites come first."""
+        """Return the ports that a web address can lead to, as ``(value, label)``: websites first, private ones last."""
         services = self.project.services if self.project else {}
         ports = {name: [each[:-4] for each in one.ports if each.endswith("/tcp")] for name, one in services.items()}
         known = [(f"{name}:{port}", f"{name}, port {port}") for name in ports for port in ports[name][:_MAX_PORTS]]
-        known.sort(key=lambda target: not self._is_website(target[0]))
-        return known + [(f"{name}:", f"{name}, {'another' if ports[name] else 'a'} port…") for name in ports]
+        others = [(f"{name}:", f"{name}, {'another' if ports[name] else 'a'} port…") for name in ports]
+        private = [(target, f"{label} (private in the file)") for target, label in known if self._is_private(target)]
+        public = [(target, label) for target, label in known if not self._is_private(target)]
+        return sorted(public, key=lambda target: not self._is_website(target[0])) + others + private
+
+    def _is_private(self, target: str) -> bool:
+        name, _, port = target.rpartition(":")
+        ranges = self.project.services[name].private_ports if self.project and port else ()
+        return any(int(port) in ports for ports in ranges)
 
     def _is_website(self, target: str) -> bool:
         name, _, port = target.rpartition(":")
-        if self.project is None:
+        if self.project is None or self._is_private(target):
             return False
         known = drafts.look_up_image(self.project.services[name].image)
         return not known.is_database and port in (*_WEB_PORTS, str(known.port))

@@ -22,8 +22,9 @@ function localize() {
 }
 
 // Updates keep typed text, what was opened, and the log, which only this browser can read.
+const TYPED = "input:not([type=checkbox], [type=radio])";  // the value of any other control belongs to its label
 htmx.registerExtension("keep", {
-  htmx_before_morph_attr: (element, {attrName}) => attrName !== "value" && !(attrName === "open" && element.matches(".stays")),
+  htmx_before_morph_attr: (element, {attrName}) => !(attrName === "value" && element.matches(TYPED)) && !(attrName === "open" && element.matches(".stays")),
   htmx_before_morph_node: element => !element.matches(".log"),
 });
 

@@ -79,6 +79,7 @@ def read_open_ports(reader: Reader, key: Part, flags: Sequence[str], left_out: C
     opened = [name for name, service in services.items() if service.open_ports]
     reader.project.notes = reader.project.notes_without_ports(opened)
     for name, service in services.items():
+        service.private_ports = [line.targets for line in lines[name] if line.address not in _ALL_ADDRESSES]
         _note_closed_ports(reader, service, lines[name])
 
 

@@ -92,7 +92,8 @@ def test_the_doctor_warns_while_a_service_takes_no_message(cli, serve, hooks):
     at = ("--connect", service.address, "--role", "user:bob", "--login", "bob")
     cli("user", "notify", "bob", "--service", "hook", "--address", "bob", *at)
     warning = "the service hook did not take the latest"
-    until(lambda: warning in cli("doctor", *at).out, "the warning of the server")
+    until(lambda: warning in cli("doctor", *at[:2]).out, "the warning of the server")
+    assert warning not in cli("doctor", *at).out
     assert warning in cli("doctor").out
 
 

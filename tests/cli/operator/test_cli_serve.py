@@ -35,7 +35,8 @@ def test_it_says_where_it_answers_and_stops_in_order_at_sigterm(serve, folder):
     service = serve()
     assert re.fullmatch(r"tcp://127\.0\.0\.1:[1-9]\d+", service.address)
     assert service.ready == {
-        "addresses": [{"address": service.address, "open": True}],
+        "addresses": [{"address": service.address, "open": False}],
+        "secret_file": str(folder / "state/workloadmanager/guest-secret"),
         "store": "store",
         "process": service.process.pid,
     }
@@ -54,7 +55,7 @@ def test_it_serves_http_beside_the_redis_protocol(serve):
     """With metrics at an address of their own; all of it ends at SIGTERM."""
     service = serve("--http", "127.0.0.1:0", "--metrics-listen", "http://127.0.0.1:0")
     (address,), (metrics,) = service.ready["http"], service.ready["metrics"]
-    assert address["open"] is True
+    assert address["open"] is False
     for where in (address["address"], metrics):
         asking = http.client.HTTPConnection(where.removeprefix("http://"), timeout=30)
         with contextlib.closing(asking):
@@ -191,7 +192,7 @@ def test_a_person_reads_what_to_type_next(on_a_terminal):
     arguments = ("serve", "--store", ":memory:", "--listen", "tcp://127.0.0.1:0", "--listen", "tcp://0.0.0.0:0")
     questions = [
         "Serving",
-        "open: anyone who connects",
+        "closed: your own commands",
         "closed: log in",
         "redis-cli -p",
         "reservation list --connect tcp://127",

@@ -162,7 +162,7 @@ def test_the_copy_has_links_modes_and_git_and_is_removed_afterwards(shop, monkey
         Path(name).mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(shop.folder.parent / "temporary"))
     shop.write("main", ".git/HEAD")
-    shop.write("Dockerfile\n.gitignore\n", ".gitignore")
+    shop.write("Dockerfile\n.gitignore\n!.git\n", ".gitignore")
     Path(".dockerignore").symlink_to(".gitignore")
     Path("locked/link").symlink_to("/nowhere")
     Path("locked").chmod(0o555)

@@ -44,6 +44,28 @@ def test_an_uploaded_file_gets_its_fields_and_a_typo_loses_nothing_that_was_type
         page.close()
 
 
+def test_after_an_edit_of_the_file_a_name_leads_to_the_service_that_the_form_shows(open_page):
+    adminer = "services:\n  adminer: {image: adminer, ports: ['127.0.0.1:8080:8080']}\n"
+    with World(settings={"http": "127.0.0.1:0"}) as own:
+        page = open_page(build(own).manager.addresses[0], "/order")
+        page.get_by_role("link", name="Compose file").click()
+        page.get_by_label("Who orders").fill("alice.3bot")
+        file, name = page.get_by_label("Paste your Compose file"), page.get_by_label("Public name", exact=True)
+        file.fill(adminer)
+        expect(page.get_by_label("Leads to")).to_contain_text("adminer, port 8080 (private in the file)")
+        expect(name).to_have_value("")
+        file.fill(f"{adminer}  web: {{image: nginx, ports: ['80:80']}}")
+        expect(page.get_by_label("Leads to")).to_contain_text("web, port 80")
+        assert page.get_by_label("Leads to").select_option(label="web, port 80") == ["web:80"]
+        name.fill("choir")
+        page.get_by_role("button", name="Review the order").click()
+        page.get_by_role("button", name="Keep it for later").click()
+        page.wait_for_url("**/sign?*")
+        page.goto(page.url.partition("/sign")[0])
+        expect(page.locator("#app")).to_contain_text("https://choir.mill.example leads to port 80 of web")
+        page.close()
+
+
 @pytest.mark.long
 def test_the_address_the_port_and_the_folder_follow_the_image_until_she_types_her_own(open_page):
     with World(settings={"http": "127.0.0.1:0"}) as own:
