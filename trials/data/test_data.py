@@ -93,6 +93,22 @@ def test_uploaded_code_stays_with_its_records_through_each_way_of_recovery(grid)
 
 @pytest.mark.long
 @pytest.mark.node
+def test_an_app_moves_whose_records_have_got_a_volume_since_its_latest_snapshot(grid):
+    alice = ComposeCustomer(grid(2, *NODE), chance("moved records"))
+    alice.project = Project(mountpoint="/data")
+    alice.begin()
+    assert alice.back_up_all()
+    alice.change(mountpoint="")
+    alice.take_snapshot()
+    alice.change(mountpoint="/data")
+    alice.step_move()
+    alice.check()
+    assert not alice.counts["steps left out for a conflict"]
+    alice.end()
+
+
+@pytest.mark.long
+@pytest.mark.node
 def test_her_edits_and_those_of_the_program_meet_through_rollbacks_a_restore_and_a_deploy_from_elsewhere(grid):
     alice = ComposeCustomer(grid(1, *NODE), chance("her folder"))
     alice.project = Project(mountpoint=ROWS)

@@ -4,7 +4,6 @@ import itertools
 from random import Random
 
 from crash.people import BEGINNING, DIRECTORY, MACHINES, PHONEBOOK, order
-from support.guests import with_guests
 
 import workloadmanager
 from workloadmanager.bcdb import Store, open_store
@@ -36,7 +35,7 @@ class RunningManager:
 
     def __init__(self, path, **options):
         usual = {"phonebook": PHONEBOOK, "directory": DIRECTORY, "clock": lambda: BEGINNING}
-        self.manager = workloadmanager.start(path, **with_guests({**usual, **options}))
+        self.manager = workloadmanager.start(path, **{**usual, **options})
         self.acknowledged = {}
 
     def __enter__(self):

@@ -75,9 +75,11 @@ def plan_routes(app: App, restic: Restic, snapshot: str, saved_folders: set[str]
     if not (has_kept or any("@" in name for name in saved_folders)):
         return []
     saved, is_same_app = _read_saved(app, restic, snapshot)
+    # A new app has no homes yet. A move fills it from an earlier snapshot, whose kept folders may have volumes by now.
+    planned = read_layouts(app.revision.text.json) if app.state.is_new else {}
     routes = list[Route]()
     for then, now in match_services(saved, services, is_same_app=is_same_app).items():
-        present = {path: names.get(home, home) for path, home in homes[now].items()}
+        present = planned.get(now, {}) | {path: names.get(home, home) for path, home in homes[now].items()}
         transfers = list(list_transfers(saved[then], present))
         found = [_make_route(transfer, transfers, then, Kept(services[now], now, "")) for transfer in transfers]
         routes += [route for route in found if route.source.home in saved_folders]
