@@ -34,7 +34,9 @@ class Liveness:
 
 def fail_if_dead(task: Task) -> None:
     """Fail a task whose program has ended, if its thread still waits for podman."""
-    if task.state != "ok" or task.is_finished or not task.pid or task.workload.is_suspended or is_alive(task.pid):
+    # The task of a backup container watches that itself, and replaces it whenever the app's kept folders change.
+    is_exempt = task.workload.is_suspended or task.workload.options.backup
+    if task.state != "ok" or task.is_finished or not task.pid or is_exempt or is_alive(task.pid):
         task.found_dead = math.inf
         return
     now = time.monotonic()

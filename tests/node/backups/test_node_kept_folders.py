@@ -1,10 +1,13 @@
 """Backups, restores and moves take the ``VOLUME`` folders that have no volume, on nodes with and without a pool."""
 
 import json
+import shutil
+from concurrent.futures import wait
 
 import pytest
 from support.machines.backed_up import BACKUP, KEEPER, WRITER, Writer, prepare_grid
 from support.machines.images import busybox
+from support.machines.node_grids import making_grids
 from support.waiting import until
 
 pytestmark = [pytest.mark.node, pytest.mark.long]
@@ -17,11 +20,12 @@ SPOIL = "cd /kept; echo later > note; echo later > sub/row; echo later > sub/ext
 
 
 @pytest.fixture(scope="module", params=["", "2GiB"], ids=["rented", "pool"])
-def here(shared_grid, request):
+def here(podman, request):  # noqa: ARG001 - it has to be there
     """One node and a store. Afterwards, nothing may be left."""
-    grid = prepare_grid(shared_grid, request.param)
-    yield grid
-    assert [trace for trace in grid.traces() if not trace.endswith(("/pool", "/pool.img"))] == []
+    with making_grids() as make_grid:
+        grid = prepare_grid(make_grid, request.param)
+        yield grid
+        assert [trace for trace in grid.traces() if not trace.endswith(("/pool", "/pool.img"))] == []
 
 
 @pytest.fixture
@@ -98,13 +102,29 @@ def test_the_snapshot_before_an_update_undoes_what_the_new_image_did_to_the_fold
     assert app.inside(DESCRIBE) == app.saved
 
 
+def test_backups_do_not_count_as_failed_while_a_slow_node_gives_their_container_other_folders(app):
+    mount(app, "/kept")
+    app.back_up()
+    mount(app, None)
+    slow = app.node.home / "bin/podman"
+    slow.write_text(
+        f'#!/bin/sh\ncase " $* " in *" create "*) rm "$0"; sleep 25;; esac\nexec {shutil.which("podman")} "$@"'
+    )
+    slow.chmod(0o755)
+    states = set()
+    snapshot = app.back_up_meanwhile()
+    while not wait([snapshot], timeout=0.2).done:
+        states.add(app.state_of(BACKUP))
+    assert (states, bool(snapshot.result()), slow.exists()) == ({("ok", "")}, True, False)
+
+
 @pytest.mark.parametrize("fault", ["kill_agent", "reboot"])
 def test_a_restore_resumes_after_a_crash(app, fault):
     snapshot = app.back_up()
     app.inside(SPOIL)
-    with app.holding("restore") as wait:
+    with app.holding("restore") as wait_for_restore:
         app.sign(options=app.restoring(snapshot))
-        wait()
+        wait_for_restore()
         (note,) = app.disk(WRITER).glob("kept/*/note")
         note.write_text("half\n")
         getattr(app.node, fault)()

@@ -36,7 +36,7 @@ def public_around(grid, **options):
 
 
 @contextmanager
-def _grids():
+def making_grids():
     with TemporaryDirectory(prefix="grid-") as name, ExitStack() as stack:
         folder = Path(name)
         folder.chmod(0o711)  # users of containers have to pass through
@@ -46,14 +46,14 @@ def _grids():
 @pytest.fixture
 def grid(podman):  # noqa: ARG001 - it has to be there
     """Makes a grid with real nodes, and options of theirs: ``grid(2)``."""
-    with _grids() as make:
+    with making_grids() as make:
         yield make
 
 
 @pytest.fixture(scope="module")
 def shared_grid(podman):  # noqa: ARG001 - as above
     """Makes a grid that the tests of a module share."""
-    with _grids() as make:
+    with making_grids() as make:
         yield make
 
 
