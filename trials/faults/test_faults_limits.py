@@ -13,6 +13,7 @@ from faults.messages import MESSAGES, refused
 
 from workloadmanager.bcdb import open_store
 from workloadmanager.errors import WorkloadManagerError
+from workloadmanager.server import Gedis
 
 GIBIBYTE = 1024**3
 
@@ -47,7 +48,7 @@ def test_out_of_files_for_connections(folder):
     handler = logging.Handler()
     handler.emit = lambda record: said.append(record.getMessage())
     logging.getLogger("workloadmanager").addHandler(handler)
-    with RunningManager(f"{folder}/store", gedis="tcp://127.0.0.1:0") as grid:
+    with RunningManager(f"{folder}/store", gedis=Gedis(listen="tcp://127.0.0.1:0", insecure=True)) as grid:
         first = Caller(grid.port)
         assert isinstance(first.ask(LIST, {}), bytes)
         links = [socket.socket() for _ in range(40)]

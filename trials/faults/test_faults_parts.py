@@ -11,6 +11,7 @@ from faults.grid import RunningManager, order_of
 from faults.messages import refused, says
 
 from workloadmanager.errors import InputError, Overloaded, Unavailable
+from workloadmanager.server import Gedis
 
 INBOX = 10_000
 BATCH = 50
@@ -124,7 +125,10 @@ def test_a_full_inbox_refuses_at_once(folder):
 def test_polls_go_on_while_more_is_asked_than_can_be_done(folder):
     """Every command of a flood over many connections is answered, and polls are answered meanwhile."""
     orders = [order_of(f"flood {number}.") for number in range(EACH)]
-    with RunningManager(f"{folder}/store", gedis="tcp://127.0.0.1:0") as grid, ExitStack() as links:
+    with (
+        RunningManager(f"{folder}/store", gedis=Gedis(listen="tcp://127.0.0.1:0", insecure=True)) as grid,
+        ExitStack() as links,
+    ):
         callers = [links.enter_context(closing(Caller(grid.port))) for _ in range(CALLERS)]
         for caller in callers:
             for order in orders:

@@ -31,10 +31,10 @@ if (canSign && $("#file")) sendDigestKey();
 // Prices that are on their way would undo a newer choice. Each input asks for them again.
 addEventListener("input", ({target}) => target.closest("#order") && htmx.trigger("#places", "htmx:abort"));
 
-// The server chooses another farm if hers no longer fits. What she has once clicked would not follow by itself.
+// The server chooses another farm or port if hers no longer fits. What she has once clicked would not follow by itself.
 addEventListener("page", () => {
   for (const farm of $$("#places [type=radio]")) farm.checked = farm.defaultChecked;
-  for (const country of $$("#country option")) country.selected = country.defaultSelected;
+  for (const option of $$("#country option, #to option")) option.selected = option.defaultSelected;
 });
 
 // The web address and the port follow the image and the name, until she types into them. See _suggestions.py.

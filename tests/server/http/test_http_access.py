@@ -57,7 +57,7 @@ workloads_list                  yes yes yes yes yes yes yes -
 node_workloads                  yes yes yes -   yes yes yes -
 workload_get                    yes yes yes -   yes yes yes -
 workload_retry                  yes -   -   -   yes -   -   -
-set_workload_result             yes yes yes -   yes yes yes yes
+set_workload_result             yes yes yes -   -   -   -   -
 workload_deleted                yes yes yes -   -   -   -   -
 workload_progress               yes yes yes -   -   -   -   -
 tools_ask                       yes yes -   -   yes -   -   -
