@@ -41,9 +41,8 @@ class SetWorkloadResult(ReportingCall):
     def set_workload_result(
         self, *, global_workload_id: str, result: rules.Result, node_id: str = ""
     ) -> Future[object]:
-        node_id = acting_node(
-            self._caller, node_id
-        )  # a signature names no workload, so a user could send it for another
+        # A signature names no workload, so a user could send it for another.
+        node_id = acting_node(self._caller, node_id)
         gwid = rules.parse_gwid(global_workload_id, path="global_workload_id")
         size = len(result.message.encode()) + len(result.data_json.encode())
         too_large = rules.check_document_size(size, self._context.settings, what="the result", path="result")

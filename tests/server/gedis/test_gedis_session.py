@@ -66,7 +66,7 @@ def test_redis_tools_are_answered_as_they_expect(connect, serve):
     """To the byte, in both versions of the protocol; a reply arrives at once."""
     client = connect(serve(secrets=SECRETS))
     client.send(b"\r\n*0\r\n*-1\r\nPING\r\nping\n")
-    assert client.socket.recv(65536) == b"+PONG\r\n" * 2
+    assert [client.socket.recv(7), client.socket.recv(7)] == [b"+PONG\r\n"] * 2  # they can come in two packets
     for argv, reply in ANSWERED:
         client.send(command(*argv))
         received = client.socket.recv(65536)
