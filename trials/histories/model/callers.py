@@ -15,6 +15,7 @@ _FOR_SESSIONS = (
     "reservation_list",
     "workloads_list",
     "workload_get",
+    "set_workload_result",
     "workload_deleted",
     "workload_retry",
     "payment_returned",
@@ -53,7 +54,7 @@ def placed(caller, intent):
     """Return a call with the reporting node, or with its caller. Signing calls need only their signature."""
     if isinstance(intent, Retry | Return):
         return intent._replace(who=str(caller.tid or caller))
-    if isinstance(intent, Deleted) and caller.role in (Role.user, Role.stranger):
+    if isinstance(intent, Report | Deleted) and caller.role in (Role.user, Role.stranger):
         raise Refused("permission")
     if isinstance(intent, Report):
         intent = intent._replace(is_own=caller.role is Role.node)
