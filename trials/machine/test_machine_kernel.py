@@ -3,9 +3,11 @@
 Emulation is slow, so the first four steps run in a container. At each boot, the node creates its containers anew.
 """
 
+import json
 import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor, wait
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -14,6 +16,7 @@ from machine.own_server import (
     INSTALLATION,
     MEDIA,
     POOL,
+    URL,
     bring_choir,
     create_tables,
     deploy,
@@ -28,14 +31,15 @@ from machine.own_server import (
     wait_for_grid,
 )
 from machine.surroundings import SIGNED, read_last_end_of_postgresql
-from support.machines import applications
 from support.machines.forks import COMMAND
 from support.machines.hosts import FAR, Host
 from support.machines.images import busybox
-from support.machines.public import DOMAIN
+from support.machines.public import DOMAIN, Gateway
+from support.machines.real_node import SMALL
 
 pytestmark = [pytest.mark.node, pytest.mark.long]
 
+OTHER_DOMAIN = "other.example"
 LIMITED = Path(__file__).with_name("limited.yaml")
 HARDENED = Path(__file__).with_name("hardened.yaml")
 LIBRARY = Path(__file__).with_name("library.yaml")
@@ -50,6 +54,23 @@ pkill -STOP -x restic
 grep -rlx 'frozen 1' --include cgroup.events /sys/fs/cgroup"""
 
 
+@pytest.fixture(scope="module")
+def gateway(around):
+    """A gateway on another machine, which joins the grid of the single host."""
+    options = ("--gateway-domain", OTHER_DOMAIN, "--acme", around.authority.url, *SMALL)
+    around.internet.folder.chmod(0o711)  # users of containers have to pass through
+    node = Gateway(around.internet, 20, *options)
+    node.environment["SSL_CERT_FILE"] = str(around.authority.bundle)
+    around.dns[f"*.{OTHER_DOMAIN}"] = node.address
+    token = json.loads(around.alice.type("farm", "token", "home", "--json"))["token"]
+    node.run(*COMMAND, "node", "join", URL, token, *node.options, cwd=node.started_in)
+    node.start_agent("--farm", "home", "--connect", f"tls://{DOMAIN}:8901")
+    offers = partial(around.alice.type, "node", "find", "--json")
+    around.machine.wait_for(lambda: node.process.poll() or OTHER_DOMAIN in offers(), "the gateway's offer")
+    assert node.process.poll() is None, node.log.read_text()
+    return node
+
+
 def inside(alice, script, **how):
     return alice.type("exec", "limited/web", "--", "sh", "-c", script, **how)
 
@@ -61,6 +82,13 @@ def run_in_hardened(alice, *argv, **how):
 def wait_for_hardened(machine, alice):
     ask = ("pg_isready", "--host", "localhost", "--timeout", "60")
     machine.wait_for(lambda: "accepting" in run_in_hardened(alice, *ask, status=None), "an answer of PostgreSQL")
+
+
+def connects(alice, command, service, host, port):
+    """Return whether ``exec`` or ``run`` in a service of that app opens a connection."""
+    attempt = f"nc {host} {port} -e true" if service == "proxy" else f"bash -c ': >/dev/tcp/{host}/{port}'"
+    script = f"timeout 20 {attempt} && echo connected; true"
+    return "connected" in alice.type(command, f"hardened/{service}", "--", "sh", "-c", script)
 
 
 def hold_backup_in_its_pause(machine, alice):
@@ -85,12 +113,6 @@ def test_a_host_without_a_pool_gets_an_app_with_limits_and_a_disk_of_its_own(aro
     alice.type("up", LIMITED, *SIGNED, "--volume-size", "files=1GiB", "--access", "limited.conf")
 
 
-def test_it_gets_a_postgresql_with_no_new_privileges_and_an_init(around, alice):
-    around.publish({"postgres:15": applications.postgres()})
-    alice.type("up", HARDENED, *SIGNED, "--volume-size", "rows=1GiB", "--no-access")
-    wait_for_hardened(around.machine, alice)
-
-
 def test_it_gets_a_pool_with_three_services_and_their_backups(around, machine, alice):
     machine.run(f"workloadmanager setup {DOMAIN} --pool 10GiB")
     bring_choir(around)
@@ -110,6 +132,12 @@ def test_two_apps_get_a_network_a_share_on_mergerfs_and_an_open_port(machine, al
         alice.type("up", LIBRARY, *SIGNED, "--name", name, "--share", MEDIA, "--join", "backend", "--open", opened)
 
 
+def test_it_gets_a_hardened_postgresql_behind_a_proxy_whose_name_is_at_another_machine(around, alice, gateway):
+    placement = ("--node", "machine", "--gateway", gateway.node_id, "--publish", "proxy:80")
+    alice.type("up", HARDENED, *SIGNED, *placement, "--no-access")
+    wait_for_hardened(around.machine, alice)
+
+
 def test_with_its_own_kernel_they_run_under_cgroups_2_crun_and_apparmor(around, alice):
     around.emulate_machine()
     machine = around.machine
@@ -119,8 +147,31 @@ def test_with_its_own_kernel_they_run_under_cgroups_2_crun_and_apparmor(around, 
     assert inside(alice, "cat /proc/1/attr/current").endswith("(enforce)")
 
 
-def test_that_postgresql_stays_confined_checkpoints_and_stops_cleanly(machine, alice):
+def test_that_postgresql_answers_its_app_and_neither_the_proxy_nor_the_internet_nor_the_gateway(around, alice, gateway):
+    machine = around.machine
     wait_for_hardened(machine, alice)
+    machine.wait_for(lambda: around.visit(f"https://hardened.{OTHER_DOMAIN}") == "a page", "an answer of the proxy")
+    outside = Host(around.internet, 12, FAR).serve("far away").address
+    db = run_in_hardened(alice, "hostname", "-i").split()[0]
+    proxy = alice.type("exec", "hardened/proxy", "--", "hostname", "-i").split()[0]
+
+    def check(command):
+        query = ("psql", "--host", "db", "--username", "postgres", "-qAtc", "select 6 * 7")
+        assert alice.type(command, "hardened/app", "--", *query).endswith("42")
+        assert connects(alice, command, "proxy", outside, 80)
+        assert not connects(alice, command, "proxy", db, 5432)
+        assert not connects(alice, command, "db", outside, 80)
+        assert gateway.connects(proxy, 80, seconds=60)
+        assert not gateway.connects(proxy, 81, seconds=20)
+        assert not gateway.connects(db, 5432, seconds=20)
+
+    check("exec")
+    machine.run("systemctl restart workloadmanager-node")
+    wait_for_hardened(machine, alice)
+    check("run")
+
+
+def test_that_postgresql_stays_confined_checkpoints_and_stops_cleanly(machine, alice, gateway):
     for process in ("1", "self"):
         facts = run_in_hardened(alice, "sh", "-c", f"cd /proc/{process}; cat attr/current; grep NoNewPrivs status")
         assert re.fullmatch(r"containers-default-[0-9.]+ \(enforce\)\sNoNewPrivs:\s1", facts)
@@ -129,6 +180,7 @@ def test_that_postgresql_stays_confined_checkpoints_and_stops_cleanly(machine, a
     wait_for_hardened(machine, alice)
     assert read_last_end_of_postgresql(alice, "hardened") == "shut down"
     alice.type("down", "hardened", "--volumes", "--yes")
+    gateway.kill_agent()
 
 
 def test_the_doctors_container_can_signal_its_program(machine):

@@ -67,14 +67,6 @@ class Shop:
         )
         return "connected" in self.alice(f'{command} -- sh -c "{script} && echo connected; true"')
 
-    def farmer_connects(self, host, port):
-        """Return whether the farmer of the gateway opens a connection from within the app's network."""
-        (netns,) = (name for name in self.gateway.namespaces() if "wn-" in name)
-        script = f": >/dev/tcp/{host}/{port} && echo connected"
-        return "connected" in self.gateway.run(
-            "ip", "netns", "exec", netns, "timeout", "3", "bash", "-c", script, check=False
-        )
-
     def check(self):
         db = self.addresses["db"]
         assert self.alice("exec app -- psql -h db -U postgres -qAtc 'select 6 * 7'").strip() == "42"
@@ -82,10 +74,10 @@ class Shop:
         assert not self.connects("exec proxy", db, 5432)
         assert not self.connects("exec proxy", self.router, 80)  # the logs of all
         assert not self.connects("exec db", self.outside, 80)
-        assert self.farmer_connects(self.addresses["proxy"], 80)
-        assert not self.farmer_connects(self.addresses["proxy"], 81)
-        assert not self.farmer_connects(db, 5432)
-        assert not self.farmer_connects(self.router, 80)
+        assert self.gateway.connects(self.addresses["proxy"], 80)
+        assert not self.gateway.connects(self.addresses["proxy"], 81)
+        assert not self.gateway.connects(db, 5432)
+        assert not self.gateway.connects(self.router, 80)
 
     def visit(self):
         return self.public.visitor.fetch("https://shop.gw.example/passwd", "--fail", "--max-time", "3")
@@ -107,7 +99,7 @@ def test_a_hardened_postgresql_answers_its_app_and_neither_the_proxy_nor_the_int
     until(lambda: shop.connects("run app", "db", 5432), "the database")
 
     shop.alice("up --yes --publish proxy:81")  # which changes no container
-    until(lambda: shop.farmer_connects(shop.addresses["proxy"], 81) and shop.visit(), "the new port")
+    until(lambda: shop.gateway.connects(shop.addresses["proxy"], 81) and shop.visit(), "the new port")
 
 
 def test_a_service_gets_to_another_network_neither_by_the_router_nor_with_the_address_of_a_neighbour(grid):

@@ -213,6 +213,12 @@ class Gateway(RealNode):
         """End its Caddy at once."""
         self.run("busybox", "kill", "-KILL", self.caddy())
 
+    def connects(self, host, port, seconds=3):
+        """Return whether its farmer opens a connection from within the network of the only app that it publishes."""
+        (netns,) = self.namespaces()
+        attempt = ("timeout", seconds, "bash", "-c", f": >/dev/tcp/{host}/{port} && echo connected")
+        return "connected" in self.run("ip", "netns", "exec", netns, *attempt, check=False)
+
 
 class Public:
     """The public around a `real_node.Grid`. Certificates last for ``lifetime`` seconds.
