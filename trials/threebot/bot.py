@@ -4,7 +4,6 @@ import json
 import os
 import select
 import subprocess
-from contextlib import contextmanager
 
 from support.waiting import TIMEOUT
 
@@ -33,6 +32,8 @@ class Bot:
             self.folder /= "threebot/js-sdk/workloads"
         self.name = self.folder.name
         self.actor = f"{self.name}_workload_manager"
+        self.socket = f"unix://{sandbox.home}/grid.sock"
+        self._address = ""  # of the workload manager; empty for the default
         self._open_shell()
 
     def run(self, code):
@@ -55,6 +56,7 @@ class Bot:
         self.run("server.stop()")
         self.close()
         self._open_shell()
+        self.point_at(self._address)
 
     def close(self):
         self._shell.stdin.close()
@@ -76,14 +78,12 @@ class Bot:
     def has_actor(self):
         return self.actor in self.run("value = j.clients.gedis.get('trial').list_actors()")
 
-    @contextmanager
-    def calling(self, address):
-        """Give the 3Bot another address of the workload manager for a block."""
-        self.run(f"import os\nos.environ['WORKLOADMANAGER_THREEBOT'] = {address!r}")
-        try:
-            yield
-        finally:
-            self.run("del os.environ['WORKLOADMANAGER_THREEBOT']")
+    def point_at(self, address):
+        """Give the 3Bot another address of the workload manager, also for later starts. An empty one is the default."""
+        self._address = address
+        self.run("import os\nos.environ.pop('WORKLOADMANAGER_THREEBOT', None)")
+        if address:
+            self.run(f"os.environ['WORKLOADMANAGER_THREEBOT'] = {address!r}")
 
     def call_by_gedis(self, name, *values, **arguments):
         call = f"execute({self.actor!r}, {name!r}, *{values!r}, **{arguments!r})"

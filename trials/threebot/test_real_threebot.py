@@ -66,6 +66,7 @@ def bot(running_bot):
     yield running_bot
     if running_bot.has_package():
         running_bot.delete()
+    running_bot.point_at("")
 
 
 @pytest.fixture
@@ -82,8 +83,9 @@ def serve(bot):
 
 @pytest.fixture
 def opened(request, bot, serve):
-    """The 3Bot with the package, at an open address."""
-    serve()
+    """The 3Bot with the package, at a Unix socket, which makes its clients guests."""
+    bot.point_at(bot.socket)
+    serve("--listen", bot.socket)
     bot.add(**request.cls.options)
     return bot
 
@@ -159,7 +161,7 @@ class BothWays:
     def test_after_the_steps_of_the_guide_its_clients_are_strangers_who_can_only_sign(self, bot, serve):
         with workloadmanager.start(bot.store) as manager:
             order = manager.reservation_register(write_order())
-        serve("--closed")
+        serve()
         bot.run("\n".join(read_block(bot.way, "python")[1:]))
         assert bot.run(f"value = actor.reservation_get({order.id}).error_type.name") == "PERMISSION_ERROR"
         expect_refusal(bot, "^403: .*a 3Bot cannot log in; its owner can admit guests")
@@ -229,9 +231,10 @@ class BothWays:
     def test_thousands_of_reservations_and_their_workloads_are_listed_in_full(self, bot):
         store = bot.sandbox.home / "large"
         write_large_store(store)
+        bot.point_at(bot.socket)
         with ExitStack() as stack:
             if self.way == "beside":
-                stack.enter_context(bot.sandbox.serving(store))
+                stack.enter_context(bot.sandbox.serving(store, "--listen", bot.socket))
                 bot.add()
             else:
                 bot.add(**{**OPEN, "store": str(store)})
@@ -254,7 +257,8 @@ class BothWays:
         assert number in list_ids(opened.call_by_http)
 
     def test_a_package_that_is_added_to_a_stopped_3bot_runs_from_each_later_start(self, bot, serve):
-        serve()
+        bot.point_at(bot.socket)
+        serve("--listen", bot.socket)
         bot.stop()
         bot.add(**self.options)
         bot.start()
@@ -276,20 +280,13 @@ class TestBeside(BothWays):
         bot.start()
         expect_refusal(bot, "^500: no workload manager answers at tcp://127.0.0.1:8901")
         serve()
-        register(bot.call_by_http)
-
-    def test_the_server_can_be_at_a_unix_socket(self, bot, serve):
-        address = f"unix://{bot.sandbox.home}/grid.sock"
-        serve("--listen", address)
-        bot.add()
-        with bot.calling(address):
-            register(bot.call_by_http)
+        expect_refusal(bot, "^403")
 
     @pytest.mark.parametrize("address", ["tcp://operator:secret@127.0.0.1:8901", "127.0.0.1:8901"])
     def test_an_address_with_a_login_or_without_a_scheme_is_refused(self, bot, address):
         bot.add()
-        with bot.calling(address):
-            expect_refusal(bot, "^500: WORKLOADMANAGER_THREEBOT must be .* without a login$")
+        bot.point_at(address)
+        expect_refusal(bot, "^500: WORKLOADMANAGER_THREEBOT must be .* without a login$")
 
     def test_the_folder_for_the_other_way_is_refused_with_advice(self, bot):
         bot.add()  # from now on, this Python finds the clone, which is too new for it
@@ -298,9 +295,9 @@ class TestBeside(BothWays):
         assert "workloads" not in bot.run("value = server.packages.list_all()")
 
 
-def take_port(bot):
+def take_socket(bot):
     """Another server, with another store, would answer each guest."""
-    return bot.sandbox.serving(":memory:")
+    return bot.sandbox.serving(":memory:", "--listen", bot.socket)
 
 
 @contextmanager
@@ -338,7 +335,7 @@ def remove_folder(bot, folder):
 
 
 OBSTACLES = {
-    "taken port": (take_port, "8901"),
+    "taken socket": (take_socket, "grid.sock"),
     "locked store": (lock_store, "has locked the store .*/grid"),
     "missing store": (lambda bot: remove_folder(bot, bot.store), "/grid is missing"),
     "read-only store": (protect_store, "(?i:read-only)"),
@@ -369,16 +366,21 @@ class TestInside(BothWays):
             bot.run(f"import pathlib\nserver.packages.add(path={str(bot.folder)!r}, store=pathlib.Path.home())")
 
     def test_a_new_store_is_made_when_the_package_is_added_also_to_a_stopped_3bot(self, bot):
+        bot.point_at(bot.socket)
         bot.stop()
         bot.add(**{**OPEN, "store": "~/new/grid"})
         bot.start()
         assert list_ids(bot.call_by_http) == []
 
+    def test_at_a_tcp_address_its_clients_stay_strangers_even_if_it_is_not_closed(self, bot):
+        bot.add(**OPEN)
+        expect_refusal(bot, "^403")
+
     def test_it_serves_further_addresses_and_stays_closed(self, bot):
         bot.add(store="~/grid", gedis={"listen": ["tcp://127.0.0.1:8902"]}, http="127.0.0.1:8900")
         expect_refusal(bot, "^403")
-        with bot.calling("tcp://127.0.0.1:8902"):
-            expect_refusal(bot, "^403")
+        bot.point_at("tcp://127.0.0.1:8902")
+        expect_refusal(bot, "^403")
         bot.sandbox.run("curl", "--silent", "--fail", "http://127.0.0.1:8900/ready")
 
     @pytest.mark.parametrize(
