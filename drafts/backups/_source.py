@@ -67,9 +67,10 @@ class RestoreSource:
             silent = repository
             warnings.append(f"The repository may have later snapshots than the server knows: {error.message}.")
         way_back = find_way_back(app.status.workloads, app.reservation.results)
-        is_listed = any(point.snapshot.snapshot_id == way_back for point in points)
+        has_moved_on = owner > app.reservation.id  # then its data has lived on in a later reservation
+        is_default = not has_moved_on and any(point.snapshot.snapshot_id == way_back for point in points)
         try:
-            point = choose_point(points, at.strip() or (way_back if is_listed else ""), now)
+            point = choose_point(points, at.strip() or (way_back if is_default else ""), now)
         except NotFound as error:
             for warning in warnings:
                 error.add_note(warning)

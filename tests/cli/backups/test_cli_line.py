@@ -29,6 +29,23 @@ def test_the_name_restores_the_data_of_a_deleted_successor_though_the_stopped_ap
     assert moved.has_all_rows(2)
 
 
+def test_the_snapshot_from_before_a_failed_update_is_the_default_only_until_the_app_has_moved_on(choir):
+    before = choir.await_snapshot(2)
+    choir.north.updates["db"] = {"backup": {"snapshot_id": before.snapshot_id, "time": before.time}}
+    choir.clock.now += 60
+    choir.sign("up --image web=caddy:2")
+    until(lambda: choir.status(2).backup.snapshots[-1] != before, "a later snapshot")
+    assert f"gets snapshot {before.snapshot_id[:8]}" in choir.ask("restore choir --dry-run")
+    choir.clock.now += 60
+    choir.sign("move --node south")
+    choir.await_snapshot(3)
+    choir.clock.now += 60
+    stop_with_snapshot(choir, 3)
+    latest = choir.status(3).backup.snapshots[-1]
+    choir.sign("down -v")
+    assert f"gets snapshot {latest.snapshot_id[:8]}" in choir.ask("restore choir --dry-run")
+
+
 def test_the_old_reservation_has_the_newest_data_though_it_took_no_snapshot_while_it_ran_again(moved):
     stop_with_snapshot(moved, 3)
     for line in ("down -v", "up --backup none", "start 2", "stop 2", "up --backup vault"):
