@@ -4,16 +4,13 @@ from collections.abc import Collection, Iterable
 
 from .. import drafts
 from ..common.words import date, time_left
-from ..drafts.revisions._entries import ContainerEntry
+from ..drafts.revisions._entries import ContainerEntry, list_uploads
 from ..errors import Conflict, printable
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus, StatusSuspension
 from ..rules.hosting._uploads import (
     KEPT_VERSIONS,
     find_code_report,
-    is_uploaded,
-    list_uploaded_digests,
-    read_image_digest,
 )
 from ..rules.status._labels import AppLabel
 from ..rules.status._workloads import is_stopped
@@ -112,16 +109,18 @@ def _has_last_write(app: ReservationWithStatus) -> bool:
 
 
 def require_uploads(base: drafts.RevisionBase, services: Iterable[ContainerEntry]) -> None:
-    """Refuse services whose uploaded images the node of an app lacks, as they would wait for ever."""
-    reservation = base.reply.reservation
-    report = find_code_report(reservation.results)
+    """Refuse services whose uploaded images or files the node of an app lacks, as they would wait for ever."""
+    report = find_code_report(base.reply.reservation.results)
+    if report is None:
+        return
     for service in services:
-        image = service.fields["flist"]
-        digest = read_image_digest(image)
-        if report is None or not is_uploaded(image) or digest in report.images:
-            continue
         name = service.name or f"container {service.id}"
-        if digest in list_uploaded_digests(reservation.data_reservation):
-            raise Conflict(f"the image of {name} is not uploaded yet; finish that first, or roll back", next_step="up")
-        reason = f"its node does not have that image of {name}: it keeps up to {KEPT_VERSIONS} versions"
-        raise Conflict(f"{reason}; check out that code, and deploy it with up", next_step="up")
+        for noun, digest in list_uploads(service):
+            if digest in report.images:
+                continue
+            if digest in base.current.uploads:
+                raise Conflict(
+                    f"the {noun} of {name} is not uploaded yet; finish that first, or roll back", next_step="up"
+                )
+            reason = f"its node does not have that {noun} of {name}: it keeps up to {KEPT_VERSIONS} versions"
+            raise Conflict(f"{reason}; check out that code, and deploy it with up", next_step="up")

@@ -51,7 +51,7 @@ class Planner:
     now: int
     customer: drafts.Customer | None = None
     consent: Consent = field(default_factory=Consent)
-    uploading: Collection[str] = ()  # the services whose images the operation brings to the node itself
+    uploading: Collection[str] = ()  # the services whose uploads the operation brings to the node itself
 
     def plan(self, change: drafts.Change, reason: str = "") -> ChangePlan:
         """Return the plan of a revision, after the guards that all revisions share. ``reason`` ends its summary."""

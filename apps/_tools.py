@@ -12,10 +12,11 @@ from .. import client, drafts, rules
 from ..client import ssh_protocol
 from ..errors import Unavailable, printable
 from ..models.manager import Manager
+from ..rules.reservation._files import MAX_INDEX_BYTES
 from ._routes import RemoteWorkload
 
 Answer = TypeVar("Answer")
-_MAX_ANSWER = 2**20  # bytes
+_MAX_ANSWER = 2 * MAX_INDEX_BYTES  # a survey lists all files of a folder
 _MAX_DIAGNOSTICS = 4096  # bytes
 
 
@@ -40,10 +41,12 @@ def run_tool(connection: client.SshConnection, request: ssh_protocol.Request, st
     return bytes(output)
 
 
-def ask_node(connection: client.SshConnection, request: ssh_protocol.Request, kind: type[Answer]) -> Answer:
+def ask_node(
+    connection: client.SshConnection, request: ssh_protocol.Request, kind: type[Answer], stdin: Iterable[bytes] = ()
+) -> Answer:
     """Run a tool that answers with JSON."""
     try:
-        return msgspec.json.decode(run_tool(connection, request), type=kind)
+        return msgspec.json.decode(run_tool(connection, request, stdin), type=kind)
     except msgspec.DecodeError as error:
         raise Unavailable(f"the answer of the node cannot be read: {error}") from error
 

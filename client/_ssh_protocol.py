@@ -10,6 +10,7 @@ import msgspec
 
 from ..errors import Conflict, InputError, NotFound, Overloaded, PermissionDenied, Unavailable, WorkloadManagerError
 from ..rules.hosting._uploads import ImageManifest
+from ..rules.reservation._files import FileVersion
 
 FEATURE = "ssh"
 NETWORK_PORT = 2222
@@ -122,6 +123,21 @@ class Written(_Request, frozen=True):
     ignored: tuple[str, ...] = ()  # the endings of the names of files and folders that do not count
 
 
+class Survey(_Request, frozen=True):
+    """Writes a `SurveyReport` on the volume at a mount point, as JSON."""
+
+    path: bytes
+
+
+class FindClashes(_Request, frozen=True):
+    """Reads the digests of new files by their paths in the volume at a mount point, as JSON.
+
+    Writes a JSON list of the paths at which they would replace what a program has written.
+    """
+
+    path: bytes
+
+
 class Backup(_Request, frozen=True):
     """In a backup container: takes a snapshot that begins after this request, and writes that `Snapshot` as JSON."""
 
@@ -141,6 +157,26 @@ class Upload(_Request, frozen=True):
     blobs: tuple[str, ...]
 
 
+class OfferFolder(_Request, frozen=True):
+    """In a code volume: reads the `FolderIndex` of a ``revision`` as a zstd stream, and makes room for its files.
+
+    Writes a digit for each file of the index: 1 if its content has to be uploaded, and otherwise 0.
+    """
+
+    digest: str
+    revision: int
+    size: int  # the bytes of its files on a disk
+
+
+class UploadFolder(_Request, frozen=True):
+    """After `OfferFolder`: reads those files as one zstd stream, each after its length. It writes as `Upload` does."""
+
+    digest: str
+    revision: int
+
+
+UploadRequest = Offer | Upload | OfferFolder | UploadFolder
+
 Request = (
     Exec
     | Run
@@ -154,9 +190,10 @@ Request = (
     | Usage
     | Top
     | Written
+    | Survey
+    | FindClashes
     | Backup
-    | Offer
-    | Upload
+    | UploadRequest
 )
 
 
@@ -176,6 +213,13 @@ class UsageReport(msgspec.Struct, frozen=True):
     memory: Amount
     disks: dict[str, Amount]  # by mount point; / is its root file system
     files: dict[str, Amount] = {}  # likewise; older nodes do not count them
+
+
+class SurveyReport(msgspec.Struct, frozen=True):
+    """The files of a volume that gets those of a project."""
+
+    sent: dict[str, FileVersion]  # those that the customer has sent last for this service, by their paths in it
+    has_data: bool  # whether it has other files with content
 
 
 class Process(msgspec.Struct, frozen=True):

@@ -3,7 +3,7 @@
 from collections.abc import Collection
 
 from ..errors import InputError, Problem
-from ..rules import image_form
+from ..rules import find_mountpoint, image_form
 from ..rules.hosting._build_record import BuildRecord
 from ..rules.hosting._signed_text import LISTED_NAMES, Sharing, append_field
 from ._plan import Plan
@@ -185,8 +185,18 @@ def _choose_record(service: Service, new: Entry, versions: list[Entry]) -> Build
         code_folders=tuple(service.code_folders),
         fixed_code=tuple(service.fixed_code),
         has_policies=True,
+        default_modes=_list_default_modes(service, new),
         copied_folders=tuple(service.copied_folders) if has_writable_copies else None,
     )
+
+
+def _list_default_modes(service: Service, new: Entry) -> tuple[str, ...] | None:
+    """Return the files of a container that keep the modes with which 0.22 has sent them; None if it has no files."""
+    uploads = new.options.get("uploads", ())
+    if not (uploads or any(label.startswith("files.") for label in new.digests)):
+        return None
+    paths = sorted(service.default_modes)
+    return tuple(path for path in paths if f"files.{path}" in new.digests or find_mountpoint(uploads, path))
 
 
 def _ran_without_its_hostname(old: Entry, options: Fields) -> bool:

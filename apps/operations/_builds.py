@@ -12,7 +12,7 @@ from threading import Thread
 from time import monotonic
 
 from ... import drafts
-from ...drafts.building._code_volume import compute_code_size
+from ...drafts.building._code_volume import count_image_bytes
 from ...drafts.building._jobs import Provided, provide_image
 from ...drafts.building._saved import SavedImage
 from ...rules.hosting._uploads import is_uploaded
@@ -62,8 +62,8 @@ class Builds:
         draft.set_images(images, context.now, host.next_revision)
         saved = {images[service]: image for service, image in uploads.items()}
         inactive = [image for name, image in host.images.items() if name in self.project.inactive]
-        if size := compute_code_size([*images.values(), *inactive], saved, host):
-            draft.add_uploads(saved, size)
+        if (needed := count_image_bytes([*images.values(), *inactive], saved, host)) is not None:
+            draft.add_uploads(needed, saved)
         names = {job.service.name: images[job.service.name].removeprefix("docker://") for job in plan.jobs}
         return BuiltImages(names, uploads)
 

@@ -14,10 +14,10 @@ from ...drafts.backups._folders import ADD_VOLUME, estimate_kept, require_kept_f
 from ...drafts.backups._moving import start_replaced
 from ...drafts.backups._sizes import Sizes, fit_sizes
 from ...drafts.revisions._endings import list_done
+from ...drafts.revisions._entries import list_uploads
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
-from ...rules.hosting._uploads import is_uploaded, list_uploaded_digests
 from ...rules.status._labels import AppLabel
 from ...rules.status._phases import read_damage
 from .._app import App, as_app, describe_dead_node, has_cosigners, is_live, select_own_workloads
@@ -166,15 +166,14 @@ class _Move:
         self.context.on_event(Question("Sign it?"))
 
     def _fetch_code(self, old: drafts.RevisionBase, new: drafts.RevisionBase) -> rules.Restore | None:
-        """Return the preload that brings the copy the images which were uploaded since the move began, if any."""
-        wanted = list_uploaded_digests(old.reply.reservation.data_reservation)
-        if wanted <= list_uploaded_digests(new.reply.reservation.data_reservation):
+        """Return the preload that brings the copy what was uploaded since the move began, if any."""
+        if old.current.uploads <= new.current.uploads:
             return None
         return rules.Restore(self._await_code_snapshot(old), new.next, self._find_source().url, preload=True)
 
     def _await_code_snapshot(self, old: drafts.RevisionBase) -> str:
-        """Return the latest snapshot, once there is one with the uploaded images. Each revision is followed by one."""
-        services = [service for service in old.current.services.values() if is_uploaded(service.fields["flist"])]
+        """Return the latest snapshot, once there is one with its uploads. Each revision is followed by one."""
+        services = [service for service in old.current.services.values() if list_uploads(service)]
         gwids = {rules.format_gwid(old.id, service.id) for service in services}
         revisions = [workload.revision for workload in old.reply.status.workloads if workload.workload_id in gwids]
         awaited = "a snapshot with its code" if revisions else "its first snapshot"

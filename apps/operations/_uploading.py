@@ -1,20 +1,22 @@
-"""Uploads built images to the node of an app. The node takes them only once it has the signed order."""
+"""Uploads built images and large folders. The node of an app takes them only once it has the signed order."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from time import monotonic
 
 from ... import client, rules
 from ...client import ssh_protocol
+from ...common.words import format_bytes
+from ...drafts.building._folders import PackedFolder
 from ...drafts.building._saved import SavedImage
-from ...errors import Unavailable, WorkloadManagerError
+from ...errors import Unavailable, WorkloadManagerError, printable
 from ...rules.hosting._uploads import CODE_VOLUME
 from .._app import App, read_app
 from .._context import Context
 from .._errors import NodeUnreachable, SignaturesNeeded
 from .._events import Progress, Step
-from .._tools import ask_node
+from .._tools import ask_node, run_tool
 from .._waiting import is_upload_stalled, pause, poll_while_live
 
 CONNECT_TIMEOUT = 60  # seconds; the route through a hub works only once both nodes have set up the network
@@ -23,13 +25,13 @@ _CONNECT_INTERVAL = 1  # seconds
 _MIB = 2**20
 
 
-def upload_images(context: Context, app: App, images: Mapping[str, SavedImage]) -> None:
-    """Send the node of a signed app the layers that it lacks. ``images`` are keyed by service.
+def upload(context: Context, app: App, images: Mapping[str, SavedImage], folders: Sequence[PackedFolder]) -> None:
+    """Send the node of a signed app the layers and the files that it lacks. ``images`` are keyed by service.
 
     Raises:
         SignaturesNeeded: others have to sign first, so nothing is sent.
     """
-    if not images:
+    if not (images or folders):
         return
     volumes = [workload for workload in app.status.workloads if workload.name == CODE_VOLUME]
     gwids = [volume.workload_id for volume in volumes if volume.status != "deleted"]
@@ -41,7 +43,9 @@ def upload_images(context: Context, app: App, images: Mapping[str, SavedImage]) 
     try:
         with connect_when_ready(context, gwids[-1]) as connection:
             for service, image in images.items():
-                _upload(context, connection, service, image, app.status.revision)
+                _upload_image(context, connection, service, image, app.status.revision)
+            for folder in folders:
+                _upload_folder(context, connection, folder, app.status.revision)
     except WorkloadManagerError as error:
         error.add_note("The upload is not complete, so what ran before goes on. Run up again, to send the rest.")
         raise
@@ -75,7 +79,9 @@ def _is_network_pending(context: Context, gwid: str) -> bool:
     return any(network.status == "pending" and not network.message for network in networks)
 
 
-def _upload(context: Context, connection: client.SshConnection, service: str, image: SavedImage, revision: int) -> None:
+def _upload_image(
+    context: Context, connection: client.SshConnection, service: str, image: SavedImage, revision: int
+) -> None:
     began = monotonic()
     sizes = image.manifest.sizes
     missing = ask_node(connection, ssh_protocol.Offer(image.manifest, revision), set[str])
@@ -86,12 +92,42 @@ def _upload(context: Context, connection: client.SshConnection, service: str, im
     layers = {layer.digest for layer in image.manifest.layers}
     share = f"{len(layers & missing)} of {len(layers)} layers, {total / _MIB:.1f} MiB"
     context.on_event(Progress(f"{service}: uploading {share} before compression"))
+    _send(
+        context, connection, service, ssh_protocol.Upload(image.manifest, revision, blobs), image.compress(blobs), total
+    )
+    context.on_event(Step(f"{service} is uploaded, after {monotonic() - began:.0f} s."))
+
+
+def _upload_folder(context: Context, connection: client.SshConnection, folder: PackedFolder, revision: int) -> None:
+    began = monotonic()
+    label = printable(folder.upload.written)
+    answer = run_tool(
+        connection, ssh_protocol.OfferFolder(folder.digest, revision, folder.size), folder.compress_index()
+    )
+    if len(answer) != len(folder.versions):
+        raise Unavailable(f"the answer of the node to the offer of {label} cannot be read")
+    missing = [path for path, digit in zip(folder.versions, answer.decode("latin-1"), strict=True) if digit == "1"]
+    total = sum(map(folder.measure, missing))
+    share = f"{len(missing):,} of {len(folder.versions):,} files, {format_bytes(total)}"
+    context.on_event(Progress(f"{label}: uploading {share}"))
+    request = ssh_protocol.UploadFolder(folder.digest, revision)
+    _send(context, connection, label, request, folder.compress_files(missing), total)
+    context.on_event(Step(f"{label} is uploaded: {share}, after {monotonic() - began:.0f} s."))
+
+
+def _send(
+    context: Context,
+    connection: client.SshConnection,
+    label: str,
+    request: ssh_protocol.Request,
+    chunks: Iterable[bytes],
+    total: int,
+) -> None:
+    """Run a tool that receives ``total`` bytes, and show how far it is."""
 
     def show_progress(output: bytes) -> None:
         for received in filter(bytes.isdigit, output.split()[-1:]):
-            context.on_event(Progress(f"{service}: uploaded {float(received) / _MIB:.1f} of {total / _MIB:.1f} MiB"))
+            context.on_event(Progress(f"{label}: uploaded {float(received) / _MIB:.1f} of {total / _MIB:.1f} MiB"))
 
-    request = ssh_protocol.Upload(image.manifest, revision, blobs)
-    if status := connection.run(request, show_progress, lambda _: None, stdin=image.compress(blobs)):
-        raise Unavailable(f"the node has answered the upload of {service} with status {status}")
-    context.on_event(Step(f"{service} is uploaded, after {monotonic() - began:.0f} s."))
+    if status := connection.run(request, show_progress, lambda _: None, stdin=chunks):
+        raise Unavailable(f"the node has answered the upload of {label} with status {status}")

@@ -22,7 +22,7 @@ DOES = {
     "set_workload_result": "report on workloads",
     "workload_deleted": "delete workloads",
     "look": "look at a workload that failed",
-    "upload": "run up, to upload an image",
+    "upload": "run up, to finish an upload",
     "check_backups": "find out why a backup is overdue or damaged",
     "check_certificate": "find why a certificate is not renewed",
     "allow_pause": "allow backups a longer pause",

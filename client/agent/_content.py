@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from ...rules.hosting._uploads import is_uploaded
 from ._types import revision_of
 
 Content = Mapping[str, Any]
@@ -52,6 +53,11 @@ def asks_for_restore(content: Content) -> bool:
     """Return whether a version of a backup container came with a restore."""
     restore = _options_of(content).get("restore") or {}
     return restore.get("number") == revision_of(content, "number")
+
+
+def needs_upload(content: Content) -> bool:
+    """Return whether a container has an uploaded image or folder."""
+    return is_uploaded(content["flist"]) or bool(_options_of(content).get("uploads"))
 
 
 def only_stops_or_starts(earlier: Content, later: Content) -> bool:

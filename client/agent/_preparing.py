@@ -2,8 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 
-from ...rules.hosting._uploads import is_uploaded
-from ._content import asks_for_restore, is_backup, is_stopped, name_of, only_stops_or_starts
+from ._content import asks_for_restore, is_backup, is_stopped, name_of, needs_upload, only_stops_or_starts
 from ._journal import Cancellation
 from ._types import Changes, InProgress, Phase, error_message, one_line, revision_of
 from ._workload import TrackedWorkload
@@ -24,8 +23,8 @@ def prepare_together(
     services = [tracked for tracked in changing if _is_deployed_together(tracked)]
     failed = {tracked: tracked.entry.cancellation for tracked in services if tracked.entry.cancellation}
     awaited = [tracked for tracked in services if tracked.hold]
-    # A restore brings the uploaded images itself.
-    pulled = [tracked for tracked in awaited if not is_uploaded(tracked.latest["content"]["flist"])]
+    # A restore brings the uploads itself.
+    pulled = [tracked for tracked in awaited if not needs_upload(tracked.latest["content"])]
     for tracked in changing:
         if tracked.entry.step == "changes" or tracked.entry.cancellation:
             continue

@@ -12,7 +12,6 @@ from ...models.replies import FoundNode
 from ...rules import may_pull_from, registry_of
 from ...rules.hosting._build_record import BuildRecord
 from ...rules.hosting._uploads import (
-    CODE_VOLUME,
     UPLOAD_FEATURE,
     UPLOADED,
     CodeReport,
@@ -45,7 +44,6 @@ class Host(NamedTuple):
     records: Mapping[str, BuildRecord] = {}  # of these images
     next_revision: int = 0  # 0 for a new app
     uploaded: Mapping[str, int] = {}  # the bytes of each image in its code volume, by digest
-    code_size: int = 0  # the GiB of that volume
 
     def lacks(self, image: str) -> bool:
         """Return whether an image still has to be uploaded."""
@@ -61,10 +59,8 @@ def find_host(manager: Manager, present: RevisionBase) -> Host:
     node_ids = [container.fields["node_id"] for container in containers]
     node_ids += [workload.node_id for workload in present.reply.status.workloads]
     report = find_code_report(present.reply.reservation.results) or CodeReport()
-    volumes = (present.current.volumes | present.newest.volumes).values()
-    code_size = sum(volume.fields["size"] for volume in volumes if volume.name == CODE_VOLUME)
     node = find_node(manager, node_ids[0])
-    return Host(node, images, present.is_own, records, present.next, report.images, code_size)
+    return Host(node, images, present.is_own, records, present.next, report.images)
 
 
 def expects_uploads(project: Project) -> bool:

@@ -1,4 +1,4 @@
-"""The volume in which a node keeps the uploaded images of an app. No file describes it."""
+"""The volume in which a node keeps the uploaded images and folders of an app. No file describes it."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -7,19 +7,19 @@ from math import ceil
 from ...errors import InputError
 from ...rules.hosting._uploads import CODE_VOLUME, is_uploaded, read_image_digest
 from ..inputs._options import WrittenOptions
-from ..inputs._spec import Spec, WorkloadSpec
+from ..inputs._spec import LEAST_SIZE, Spec, WorkloadSpec
 from ._choice import Host
 from ._saved import SavedImage
 
-MIN_CODE_SIZE = 2  # GiB
+_MIN_SIZE = 2  # GiB
 _ROOM = 2.2  # for the running version and a wholly different one, and for the file system itself
 
 
-def compute_code_size(images: Iterable[str], saved: Mapping[str, SavedImage], host: Host) -> int:
-    """Return the GiB that the volume needs for some addresses; 0 if it has none of them. It never shrinks."""
+def count_image_bytes(images: Iterable[str], saved: Mapping[str, SavedImage], host: Host) -> int | None:
+    """Return the bytes that some addresses need in the volume; None if it has none of them."""
     uploaded = list(filter(is_uploaded, images))
     if not uploaded:
-        return 0
+        return None
     sizes = dict[str, int]()
     for image in uploaded:
         digest = read_image_digest(image)
@@ -27,19 +27,29 @@ def compute_code_size(images: Iterable[str], saved: Mapping[str, SavedImage], ho
             sizes |= saved[image].manifest.sizes
         elif saved:  # without an upload, it stays as it is
             sizes[digest] = host.uploaded.get(digest, 0)
-    return max(MIN_CODE_SIZE, host.code_size, ceil(_ROOM * sum(sizes.values()) / 2**30))
+    return sum(sizes.values())
 
 
-def add_code_volume(spec: Spec, size: int) -> Spec:
-    """Return a spec with a code volume of ``size`` GiB."""
-    if any(name.lower() == CODE_VOLUME for workload in spec.workloads for name in workload.names):
-        raise InputError(f"the name {CODE_VOLUME} is needed for its uploaded images; use another, or give --registry")
+def compute_code_size(needed: int) -> int:
+    """Return the GiB of a volume for uploads with some bytes."""
+    return max(_MIN_SIZE, ceil(_ROOM * needed / 2**30))
+
+
+def add_code_volume(spec: Spec, needed: int) -> Spec:
+    """Return a spec with a code volume for some bytes, in place of the one that it has. A running one never shrinks."""
+    others = [workload for workload in spec.workloads if not _is_code_volume(workload)]
+    if any(name.lower() == CODE_VOLUME for workload in others for name in workload.names):
+        raise InputError(f"the name {CODE_VOLUME} is needed for its uploads; use another")
     volume = WorkloadSpec(
         "volumes",
-        len(spec.select("volumes")),
-        {"size": size},
+        sum(workload.kind == "volumes" for workload in others),
+        {"size": compute_code_size(needed)},
         names=[CODE_VOLUME],
-        stated=["size"],
+        stated=[LEAST_SIZE],
         options=WrittenOptions({"name": CODE_VOLUME}),
     )
-    return replace(spec, workloads=[*spec.workloads, volume])
+    return replace(spec, workloads=[*others, volume])
+
+
+def _is_code_volume(workload: WorkloadSpec) -> bool:
+    return list(workload.names) == [CODE_VOLUME] and LEAST_SIZE in workload.stated

@@ -8,10 +8,10 @@ from pathlib import Path
 from ...errors import InputError, PermissionDenied
 from ...key_files import key_of
 from ...models.manager import Manager
-from ..compose import Project
+from ..compose import Project, Service
 
 _SUFFIXES = (".conf", ".key", ".json")
-_MAX_BYTES = 16 * 1024
+MAX_KEY_BYTES = 16 * 1024
 _MAX_EXPORT_BYTES = 2048
 _KEY = re.compile(rb'^PrivateKey *= *[A-Za-z0-9+/]{43}=|"format": *"workloadmanager-key/', re.MULTILINE)
 
@@ -28,7 +28,7 @@ class KeyDetector:
 
     def is_key_file(self, path: Path) -> bool:
         """Return whether a file on this computer has a key."""
-        max_bytes = _MAX_BYTES if path.name.endswith(_SUFFIXES) else _MAX_EXPORT_BYTES
+        max_bytes = MAX_KEY_BYTES if path.name.endswith(_SUFFIXES) else _MAX_EXPORT_BYTES
         with suppress(OSError):
             if path.is_file() and path.stat().st_size <= max_bytes:
                 return self.is_key(path.name, path.read_bytes())
@@ -64,5 +64,9 @@ def withhold_copied_keys(project: Project, detector: KeyDetector) -> None:
         for path in sorted(service.files.keys() - service.copies.keys()):
             if detector.is_key(path, service.files[path].content):
                 del service.files[path]
-                message = f"{path} is not copied, as it has a private key; if the program reads it, mount that file"
-                project.notes.append(service.part.get("volumes").problem(message))
+                note_withheld_key(project, service, path)
+
+
+def note_withheld_key(project: Project, service: Service, path: str) -> None:
+    message = f"{path} is not copied, as it has a private key; if the program reads it, mount that file"
+    project.notes.append(service.part.get("volumes").problem(message))

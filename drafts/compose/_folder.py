@@ -1,17 +1,20 @@
 """The files of a project, on this computer or in memory. Nothing outside its folder is read."""
 
+import io
+import os
 import posixpath
 import stat
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from itertools import islice
-from pathlib import Path
-from typing import Literal
+from pathlib import Path, PurePosixPath
+from typing import BinaryIO, Literal, NamedTuple
 
 from ...errors import InputError
 from ...rules import File
 from ...rules.hosting._data_layout import RECORD_FOLDER
+from ...rules.reservation._files import MAX_PROJECT_FILES
 from ...schema import brief
 
 COMPOSE_FILES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
@@ -26,12 +29,30 @@ OVERRIDE_FILES = (
 ENV_FILES = (".env", ".env.local")
 GIT = ".git"
 
-_MAX_ENTRIES = 1024  # of a mounted folder, with those of the folders in it
-_MAX_DEPTH = 16
+_MAX_SAMPLE = 1024
+_MAX_DEPTH = 32
+_FOR_ALL = 0o666
 _PLACEHOLDERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "Thumbs.db", "desktop.ini", RECORD_FOLDER)
 """What git, a file manager or an export puts into a folder, which counts as empty with them."""
 
 Kind = Literal["file", "folder", "missing"]
+
+
+class LocalFile(NamedTuple):
+    """A file of the project, without its content."""
+
+    name: str
+    size: int
+    mode: int
+    stamp: tuple[int, int, int] = (0, 0, 0)  # its mtime, its ctime and its inode
+
+
+class Listing(NamedTuple):
+    """What is in a folder and below it, by the paths relative to it."""
+
+    files: dict[str, LocalFile]
+    empty_folders: list[str]
+    private: list[str]  # the entries that the others leave out
 
 
 class Folder(ABC):
@@ -41,10 +62,14 @@ class Folder(ABC):
 
     Attributes:
         private_files: those that no listing of a folder has, as it has no ``.git``. They can be read by their names.
+        path: where it is on this computer; None for files in memory.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, path: Path | None = None) -> None:
         self.private_files = set(ENV_FILES)
+        self.path = path
+        self._hidden = set[str]()
+        self._listings = dict[str, Listing | InputError]()
 
     def inside(self, written: str) -> str | None:
         """Normalize a path from a Compose file. Return None if it is outside the folder."""
@@ -60,53 +85,87 @@ class Folder(ABC):
         """Return whether a name is a file, a folder or missing."""
 
     @abstractmethod
-    def read(self, name: str, max_bytes: int) -> File:
-        """Read at most ``max_bytes + 1`` bytes of a file, so that the caller can tell if it is too large."""
+    def describe(self, name: str) -> LocalFile:
+        """Return the size and the mode of a file."""
 
     @abstractmethod
-    def entries(self, name: str) -> Iterator[str]:
-        """Yield the names in a folder, without their path."""
+    def open(self, name: str) -> AbstractContextManager[BinaryIO]:
+        """Open a file for reading."""
 
-    def files_below(self, name: str) -> list[str]:
-        """Return the paths of all files in a folder and below it, relative to it."""
-        return self._walk(name)[0]
+    @abstractmethod
+    def _scan(self, name: str) -> Iterator[tuple[str, LocalFile | InputError | None]]:
+        """Yield the names in a folder, each with its file, with why it cannot be sent, or with None for a folder."""
 
-    def empty_folders_below(self, name: str) -> list[str]:
-        """Return the paths of the empty folders below a name, relative to it. A file has none."""
-        return self._walk(name)[1] if self.kind(name) == "folder" else []
+    def read(self, name: str, max_bytes: int) -> File:
+        """Read at most ``max_bytes + 1`` bytes of a file, so that the caller can tell if it is too large."""
+        with self.open(name) as stream:
+            return File(stream.read(max_bytes + 1), self.describe(name).mode)
 
-    def private_below(self, name: str) -> list[str]:
-        """Return the paths that `files_below` leaves out as they are private."""
-        return self._walk(name)[2] if self.kind(name) == "folder" else []
+    def list_entries(self, name: str) -> list[str]:
+        """Return the names in a folder, with their paths."""
+        start = "" if name == "." else f"{name}/"
+        return sorted(start + entry for entry, _ in self._scan(name))
 
-    def _walk(self, name: str) -> tuple[list[str], list[str], list[str]]:
-        """Return the files, the empty folders and the private entries in a folder and below it."""
-        private = list[str]()
-        files = list[str]()
-        empty = list[str]()
+    def is_sendable(self, name: str) -> bool:
+        """Return whether a listing would have an entry."""
+        return not (name.rpartition("/")[2] in _PLACEHOLDERS or self._is_private(name))
+
+    def hide(self, names: Collection[str]) -> None:
+        """Let the listings lack some files and folders from now on."""
+        if names:
+            self._hidden.update(names)
+            self._listings.clear()
+
+    def list_below(self, name: str) -> Listing:
+        """Return what a folder has. A file has only itself, with an empty path, and what is missing has nothing."""
+        if name not in self._listings:
+            try:
+                self._listings[name] = self._list(name)
+            except InputError as error:
+                self._listings[name] = error
+        listing = self._listings[name]
+        if isinstance(listing, InputError):
+            raise listing
+        return listing
+
+    def _list(self, name: str) -> Listing:
+        kind = self.kind(name)
+        if kind == "file":
+            return Listing({"": self.describe(name)}, [], [])
+        is_hidden = not self._hidden.isdisjoint((name, *map(str, PurePosixPath(name).parents)))
+        return Listing({}, [], []) if kind == "missing" or is_hidden else self._walk(name)
+
+    def _walk(self, name: str) -> Listing:
+        listing = Listing({}, [], [])
+        top = "" if name == "." else f"{name}/"
         waiting = [""]
-        remaining = _MAX_ENTRIES
+        remaining = MAX_PROJECT_FILES
         while waiting:
             inner = waiting.pop()
             if inner.count("/") >= _MAX_DEPTH:
                 raise InputError(f"{brief(name)} has folders more than {_MAX_DEPTH} deep, or a link to itself")
-            entries = list(islice(self.entries(joined(name, inner)), remaining + 1))
+            start = inner and f"{inner}/"
+            scanned = islice(self._scan(joined(name, inner)), remaining + 1)
+            entries = {start + entry: found for entry, found in scanned if entry not in _PLACEHOLDERS}
             if (remaining := remaining - len(entries)) < 0:
-                raise InputError(f"{brief(name)} has more than {_MAX_ENTRIES} entries; put them into the image")
-            paths = [posixpath.join(inner, each) for each in entries if each not in _PLACEHOLDERS]
-            private += [path for path in paths if self._is_private(joined(name, path))]
-            paths = [path for path in paths if path not in private]
-            if inner and not paths:
-                empty.append(inner)
-            for path in paths:
-                kind = self.kind(joined(name, path))
-                if kind == "missing":
-                    raise InputError(f"{brief(joined(name, path))} is a link to nothing; remove it")
-                (waiting if kind == "folder" else files).append(path)
-        return sorted(files), sorted(empty), sorted(private)
+                raise InputError(f"{brief(name)} has more than the {MAX_PROJECT_FILES:,} files that a project can send")
+            private = [path for path in entries if self._is_private(top + path)]
+            listing.private.extend(private)
+            if inner and len(entries) == len(private):
+                listing.empty_folders.append(inner)
+            for path, found in entries.items():
+                if path in private or top + path in self._hidden:
+                    continue
+                if isinstance(found, InputError):
+                    raise found
+                if found is None:
+                    waiting.append(path)
+                else:
+                    listing.files[path] = found
+        return Listing(dict(sorted(listing.files.items())), sorted(listing.empty_folders), sorted(listing.private))
 
     def _is_private(self, name: str) -> bool:
-        return posixpath.basename(name) == GIT or name in self.private_files
+        return name in self.private_files or name == GIT or name.endswith(f"/{GIT}")
 
     def sample_files(self, name: str) -> Iterator[str]:
         """Yield the names of the topmost files of a folder of any size, or that of a file. Skip what is unreadable."""
@@ -117,8 +176,8 @@ class Folder(ABC):
                 if kind == "file":
                     yield path
                 elif kind == "folder":
-                    entries = islice(self.entries(path), _MAX_ENTRIES - len(paths))
-                    paths.extend(joined(path, entry) for entry in sorted(entries))
+                    entries = islice(self._scan(path), _MAX_SAMPLE - len(paths))
+                    paths.extend(sorted(joined(path, entry) for entry, _ in entries))
 
 
 def joined(folder: str, name: str) -> str:
@@ -143,9 +202,9 @@ def compose_file_in(path: Path) -> Path | None:
 
 class _OnDisk(Folder):
     def __init__(self, path: Path) -> None:
-        super().__init__()
         self._root = path.resolve()
         self._as_typed = path.absolute()
+        super().__init__(self._root)
 
     def inside(self, written: str) -> str | None:
         path = Path(posixpath.normpath(written))
@@ -176,13 +235,39 @@ class _OnDisk(Folder):
             raise InputError(f"{brief(name)} is a socket, a pipe or a device, which cannot be copied")
         return "folder" if stat.S_ISDIR(mode) else "file"
 
-    def read(self, name: str, max_bytes: int) -> File:
-        with self._opening(name) as path, path.open("rb") as stream:
-            return File(stream.read(max_bytes + 1), 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644)
-
-    def entries(self, name: str) -> Iterator[str]:
+    def describe(self, name: str) -> LocalFile:
         with self._opening(name) as path:
-            yield from (each.name for each in path.iterdir())
+            return _describe(name, path.stat())
+
+    @contextmanager
+    def open(self, name: str) -> Iterator[BinaryIO]:
+        with self._opening(name) as path, path.open("rb") as stream:
+            yield stream
+
+    def _scan(self, name: str) -> Iterator[tuple[str, LocalFile | InputError | None]]:
+        start = "" if name == "." else f"{name}/"
+        with self._opening(name) as path, os.scandir(path) as entries:
+            for entry in entries:
+                if entry.is_file(follow_symlinks=False):
+                    yield entry.name, _describe(start + entry.name, entry.stat())
+                else:
+                    yield entry.name, None if entry.is_dir(follow_symlinks=False) else self._follow(start + entry.name)
+
+    def _follow(self, name: str) -> LocalFile | InputError | None:
+        try:
+            kind = self.kind(name)
+            if kind == "missing":
+                return InputError(f"{brief(name)} is a link to nothing; remove it")
+            return self.describe(name) if kind == "file" else None
+        except InputError as error:
+            return error
+
+
+def _describe(name: str, status: os.stat_result) -> LocalFile:
+    """Return a file with its mode. Many computers let a whole group write, and programs refuse such settings."""
+    mode = status.st_mode & 0o777
+    stamp = (status.st_mtime_ns, status.st_ctime_ns, status.st_ino)
+    return LocalFile(name, status.st_size, mode if mode == _FOR_ALL else mode & 0o755, stamp)
 
 
 class _InMemory(Folder):
@@ -191,13 +276,17 @@ class _InMemory(Folder):
         self._files = {name: content for path, content in files.items() if (name := self.inside(path))}
 
     def kind(self, name: str) -> Kind:
-        return "file" if name in self._files else "folder" if any(self.entries(name)) else "missing"
+        return "file" if name in self._files else "folder" if any(self._scan(name)) else "missing"
 
-    def read(self, name: str, max_bytes: int) -> File:
+    def describe(self, name: str) -> LocalFile:
         content = self._files[name]
-        return File(content[: max_bytes + 1], 0o755 if content.startswith(b"#!") else 0o644)
+        return LocalFile(name, len(content), 0o755 if content.startswith(b"#!") else 0o644)
 
-    def entries(self, name: str) -> Iterator[str]:
+    def open(self, name: str) -> AbstractContextManager[BinaryIO]:
+        return nullcontext(io.BytesIO(self._files[name]))
+
+    def _scan(self, name: str) -> Iterator[tuple[str, LocalFile | None]]:
         start = "" if name == "." else f"{name}/"
         below = (each.removeprefix(start) for each in self._files if each.startswith(start))
-        return iter(dict.fromkeys(each.partition("/")[0] for each in below))
+        for entry in dict.fromkeys(each.partition("/")[0] for each in below):
+            yield entry, self.describe(start + entry) if start + entry in self._files else None

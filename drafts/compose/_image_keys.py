@@ -1,6 +1,5 @@
 """``image`` and ``build``, and the mounts with which files for development replace the code of a built image."""
 
-import json
 import posixpath
 import re
 from contextlib import suppress
@@ -224,8 +223,8 @@ def _require_code(reader: Reader, service: Service, source: str, target: str, re
     reader.spend(build.part, 64 * len(files))
     code = [file for file in files if _CODE_FILE.fullmatch(file.lower())]
     may_be_data = not code or any(posixpath.basename(path).lower() in _DATA_FOLDERS for path in (name, target))
-    if way := _advise_on_missing_code(reader, build, name, target, code or files):
-        raise InputError(reason if may_be_data else f"{reason}. The built image lacks this code: {way}")
+    if not _has_in_image(reader, build, name, target, code or files):
+        raise InputError(reason)
     if find_mountpoint(service.volumes, target):  # the container would see that volume, and not the image
         raise InputError(reason)
     if may_be_data:
@@ -239,30 +238,19 @@ def advise_on_code(service: Service, written: str) -> str:
     return f"; if the image has this code, add x-workloadmanager: {{skip_mounts: [{brief(written)}]}}"
 
 
-def _advise_on_missing_code(reader: Reader, build: Build, name: str, target: str, files: list[str]) -> str:
-    """Return how to get a file or a folder with some ``files`` into the image; empty if it is there."""
+def _has_in_image(reader: Reader, build: Build, name: str, target: str, files: list[str]) -> bool:
+    """Return whether a build copies a file, or a folder with some ``files``, to a path of its image."""
     dockerfile = _find_dockerfile(reader, build)
-    path = brief(joined(build.context, dockerfile), 200)
-    where = f"the end of the stage {brief(build.target)} in {path}" if build.target else f"the end of {path}"
     part = _name_in_context(build, name)
     if part is None:
-        widen = f'set "context: ." and "dockerfile: {path}", and put {brief(build.context)} before what that copies'
-        return f"{widen}; then add {_write_copy(name, target)} to {where}"
+        return False
     instructions = Dockerfile(_read_build_file(reader, build, dockerfile))
     if not instructions.read_stage(build.target, part, is_file=files == [name]).has_part_at(target):
-        return f"add {_write_copy(part, target)} to {where}"
-    for ignore_name in (f"{dockerfile}.dockerignore", *IGNORE_FILES):
-        ignore_file = IgnoreFile(ignore_name, _read_build_file(reader, build, ignore_name))
-        if files and all(ignore_file.ignores(_name_in_context(build, file) or file) for file in files):
-            return f"take {brief(part)} out of {brief(joined(build.context, ignore_name), 200)}"
-    return ""
-
-
-def _write_copy(source: str, target: str) -> str:
-    """Return an instruction for a Dockerfile, between backticks."""
-    if " " in source + target:
-        return f"`COPY {brief(json.dumps([source, target]), 400)}`"
-    return f"`COPY {brief(source, 200)} {brief(target, 200)}`"
+        return False
+    names = [_name_in_context(build, file) or file for file in files]
+    sources = (f"{dockerfile}.dockerignore", *IGNORE_FILES)
+    ignore_files = (IgnoreFile(source, _read_build_file(reader, build, source)) for source in sources)
+    return not (names and any(all(map(ignore_file.ignores, names)) for ignore_file in ignore_files))
 
 
 def _name_in_context(build: Build, path: str) -> str | None:

@@ -1,8 +1,12 @@
 """Makes the `Spec` of a Compose project, which names no customer, expiry, node or network."""
 
+from collections.abc import Iterator
+
+from ...errors import Problem
 from ...rules.hosting._signed_text import Sharing
+from ...schema import brief
 from ..inputs._options import WrittenOptions
-from ..inputs._spec import Need, Spec, WorkloadSpec, describe_sealed
+from ..inputs._spec import LEAST_SIZE, Need, Spec, WorkloadSpec, describe_sealed
 from ._project import Project, Reading, Service, Volume
 
 
@@ -13,11 +17,19 @@ def read_project_spec(project: Project) -> Spec:
     return Spec(
         workloads=[*containers, *volumes],
         name=project.name,
+        problems=list(_find_unpacked(project)),
         sharing=None if project.share is None else Sharing(project.share),
         lists_names=project.lists_names,
         sealed=describe_sealed(project.shell_variables, project.files),
         locate=project.located,
     )
+
+
+def _find_unpacked(project: Project) -> Iterator[Problem]:
+    for service in project.services.values():
+        for target in service.uploads.keys() - service.settings.get("uploads", {}).keys():
+            message = f"{brief(service.uploads[target].written)} has to be uploaded; deploy it with up"
+            yield service.part.get("volumes").problem(message)
 
 
 def _read_service(project: Project, index: int, service: Service) -> WorkloadSpec:
@@ -44,7 +56,7 @@ def _read_volume(index: int, volume: Volume) -> WorkloadSpec:
         index,
         {"size": volume.size},
         names=[name for name in (volume.name, volume.other_name) if name],
-        stated=["size"] if volume.is_stated else [],
+        stated=["size"] if volume.is_stated else [LEAST_SIZE] if volume.is_uploaded else [],
         options=WrittenOptions({"name": volume.name} | ({"gets_files": True} if volume.gets_files else {})),
     )
 

@@ -3,7 +3,6 @@
 from collections.abc import Collection
 
 from ...models.manager import Manager
-from ...rules.hosting._uploads import CODE_VOLUME
 from ..inputs._spec import Spec
 from ..inputs._types import Fields
 from ..placement._nodes import list_pools
@@ -16,7 +15,7 @@ def lift_limits(manager: Manager, spec: Spec, data: Fields, continued: Collectio
     """
     services = [service for service in spec.select("containers") if service.names and service.index not in continued]
     sized = [volume for volume in spec.select("volumes") if "size" in volume.stated]
-    sized = [volume for volume in sized if volume.names and CODE_VOLUME not in volume.names]
+    sized = [volume for volume in sized if volume.names]
     pools = list_pools(manager, [workload.get_fields(data)["node_id"] for workload in (*services, *sized)])
     rationed = []
     for service in services:

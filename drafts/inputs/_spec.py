@@ -21,6 +21,10 @@ Locate = Callable[[Problem], Problem]
 """Returns a validation error with another path, and with its file and line if these are known."""
 
 
+LEAST_SIZE = "least_size"
+"""Among what is stated of a volume, this says that it keeps a larger size."""
+
+
 class Need(NamedTuple):
     """A part of a container that depends on a variable or a file, which another computer may lack."""
 

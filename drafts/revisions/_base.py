@@ -26,7 +26,7 @@ from ..inputs._defaults import DATA, DATA_MODEL, KINDS, complete
 from ..inputs._site_syntax import tcp_ports_in
 from ..inputs._types import SignedFields, as_signed, as_written_container
 from ._devices import Device, devices_in
-from ._entries import ContainerEntry, TypedEntry, VolumeEntry, Workload
+from ._entries import ContainerEntry, TypedEntry, VolumeEntry, Workload, list_uploads
 
 
 class Customer(NamedTuple):
@@ -94,6 +94,11 @@ class Version:
     def containers(self) -> dict[int, ContainerEntry]:
         """Its containers by id."""
         return self._index_workloads(self.data["containers"])
+
+    @property
+    def uploads(self) -> set[str]:
+        """The digests of its uploaded images and folders."""
+        return {digest for container in self.containers.values() for _, digest in list_uploads(container)}
 
     @property
     def volumes(self) -> dict[int, VolumeEntry]:

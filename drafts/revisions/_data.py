@@ -3,6 +3,7 @@
 import posixpath
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import chain
 from shlex import quote
 
 import msgspec
@@ -53,7 +54,7 @@ def add_data_plan(manager: Manager, change: Change, find_folders: FindFolders, *
     unasked = [folder for folder in data if folder.is_hidden and not (is_from_file and folder.fate == "unmounted")]
     remarks = [*change.remarks, *rules.warn_of_passwords(revising, change.present.label.name_workload)]
     if is_from_file:
-        remarks += _warn_of_replaced_files(manager, change)
+        remarks += _name_lost_files(manager, change)
     return replace(change, data=data, unasked=unasked, remarks=remarks)
 
 
@@ -89,11 +90,16 @@ def _add_way_along(change: Change, revising: rules.Revising, folder: rules.DataC
     return folder._replace(reason=f"{folder.reason}. To bring it along, run in place of this up: {way}. {late}")
 
 
-def _warn_of_replaced_files(manager: Manager, change: Change) -> Iterator[str]:
-    """Yield a remark for each service with new or edited files in its volumes. Only its node knows what it wrote."""
+def _name_lost_files(manager: Manager, change: Change) -> Iterator[str]:
+    """Yield which sealed files of the customer go, and where those of a program may be replaced."""
     for name, old, new in _pair_options(manager, change):
-        if paths := _join_paths(_list_arriving(old, new)):
-            yield f"If {name} has changed {paths} too, yours replaces that version, which is set aside."
+        before, after = ({*list_copies(each), *chain(*each.filled.values())} for each in (old, new))
+        gone = [path for path in before - after if not rules.find_mountpoint(new.uploads, path)]
+        if paths := _join_paths(gone):
+            yield f"This deletes your files in {name}: {paths}."
+        if new.overwrites and (new.overwrites, new.files_revision) != (old.overwrites, old.files_revision):
+            paths = brief(", ".join(new.overwrites), 200)
+            yield f"Your files replace what {name} has written to {paths}. That is set aside."
 
 
 def warn_of_returning_files(manager: Manager, change: Change) -> Iterator[str]:
@@ -130,6 +136,8 @@ def _list_arriving(old: WorkloadOptions, new: WorkloadOptions) -> Iterator[str]:
             is_written = folder not in old.read_only and any(is_within(path, folder) for path in list_copies(old))
         if is_written and folder not in new.single_files:
             yield from (path for path in paths if _identify_file(old, path) != _identify_file(new, path))
+        if new.uploads.get(folder) not in (None, old.uploads.get(folder)):
+            yield folder
 
 
 def _identify_file(options: WorkloadOptions, path: str) -> object:

@@ -4,6 +4,7 @@ from collections.abc import Collection
 from typing import Generic, Self, TypeAlias, TypeVar, cast
 
 from ...models.fields import ContainerFields, DataFields, ListedOptions, OptionFields, VolumeFields
+from ...rules.hosting._uploads import is_uploaded, read_image_digest
 from ..finishing._secret_digests import Entry
 from ..inputs._types import RevisionFields
 
@@ -42,6 +43,13 @@ VolumeEntry: TypeAlias = TypedEntry[VolumeFields]
 def as_container(entry: Entry) -> ContainerEntry:
     """Return a container that was passed to a public function, with the types of its keys."""
     return TypedEntry(cast("ContainerFields", entry.fields), cast("OptionFields", entry.options))
+
+
+def list_uploads(container: ContainerEntry) -> list[tuple[str, str]]:
+    """Return the digest of each upload of a container, after the word for it."""
+    image = container.fields["flist"]
+    folders = [("version of the files", digest) for digest in container.options.get("uploads", {}).values()]
+    return [("image", read_image_digest(image)), *folders] if is_uploaded(image) else folders
 
 
 def ensure_options(data: RevisionFields, workload_id: int) -> ListedOptions:

@@ -17,7 +17,7 @@ from ..building._names import read_fingerprint
 from ..finishing._images import Logins, StoredLogins
 from ..inputs._defaults import DATA, KINDS
 from ..inputs._order_file import MOMENTS
-from ..inputs._spec import Need, Spec, WorkloadSpec
+from ..inputs._spec import LEAST_SIZE, Need, Spec, WorkloadSpec
 from ..inputs._types import as_written
 from ._base import RevisionBase
 from ._endpoints import renew_endpoints
@@ -257,7 +257,9 @@ def _carry_over_volume(volume: _Volume, old: VolumeFields, stated: Collection[st
     _carry_over_node(volume, old)
     if _is_missing(volume.get("type")):
         volume["type"] = old["type"]
-    if "size" not in stated:
+    if LEAST_SIZE in stated:
+        volume["size"] = max(volume.get("size") or 0, old["size"])
+    elif "size" not in stated:
         volume["size"] = old["size"]
 
 

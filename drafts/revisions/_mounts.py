@@ -30,7 +30,7 @@ def move_mounts(container: ContainerEntry, moves: Mapping[str, str]) -> None:
     """Replace some mount points by others. A read-only one stays so, as does a single file."""
     for path in container.options.get("filled", ()):
         if moves.get(path, path) != path:
-            message = f"the volume at {printable(path)} gets your files, which are sealed with their paths"
+            message = f"the volume at {printable(path)} gets your files, which are signed with their paths"
             raise InputError(f"{message}; change that mount in the Compose file, and run up")
     for mount in container.fields["volumes"]:
         mount["mountpoint"] = moves.get(mount["mountpoint"], mount["mountpoint"])

@@ -131,7 +131,8 @@ def propose(
             return Change(present)
     omitted = _find_omitted_volumes(present, data)
     unused = [omitted[volume_id] for volume_id in sorted(omitted.keys() - deleted)]
-    if any(is_uploaded(container["flist"]) for container in data["containers"]):
+    has_uploads = any(options.get("uploads") for options in data.get("options", ()))
+    if has_uploads or any(is_uploaded(container["flist"]) for container in data["containers"]):
         unused = [volume for volume in unused if volume.name != CODE_VOLUME]
     remarks = [_describe_unused(present, volume) for volume in unused]
     if successor_id := present.reply.status.replaced_by:

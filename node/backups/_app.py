@@ -47,7 +47,7 @@ class Revision:
     backup_id: str  # the global id of that one, if there is one
     restore: Restore | None
     code_id: str  # the global id of its code volume, if there is one
-    uploads: frozenset[str]  # the digests of its uploaded images
+    uploads: frozenset[str]  # the digests of its uploaded images and folders
     published: frozenset[tuple[str, int]]  # each published port, after the global id of its container
     name: str  # of the app
     awaits_data: bool
@@ -77,7 +77,7 @@ def read_revision(text: Text, case: Case) -> Revision:
     code = find_code_volume(workloads_of(data, case.options))
     code_id = format_gwid(case.reservation.id, code.workload_id) if code else ""
     published = frozenset((format_gwid(case.reservation.id, site.workload_id), site.port) for site in case.terms.sites)
-    uploads = list_uploaded_digests(data)
+    uploads = list_uploaded_digests(data, case.options)
     return Revision(
         text,
         services,
@@ -112,7 +112,7 @@ class App:
         self.settled = 0  # the latest revision of which each container has an outcome
         self.changing: Mapping[str, int] = {}  # the revision to which each container is changing
         self.versions: Mapping[str, GoodVersion] = {}  # of its containers and volumes that have run
-        self.awaited_uploads: dict[Task, str] = {}  # the digest of the image that each task waits for
+        self.awaited_uploads: dict[Task, str] = {}  # the digest of the upload that each task waits for
         self.requests: list[Future[Snapshot]] = []  # from SSH
         self.update: Update | None = None  # the latest
         self.restorer: Task | None = None  # the task that waits for the other containers to stop

@@ -26,7 +26,7 @@ from ..system._podman_storage import Storage
 from ..system._process import run
 from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import RECORD_FILES, Image, LocalWorkload, Record, read_record
-from ..uploads._loading import UploadedImages
+from ..uploads._loading import Uploads
 from ._pull_backoff import PullBackoff
 from ._pull_meter import UNPACKING, PullMeter
 from ._pull_overlap import UNKNOWN_LAYER, Disturbed, RunningPulls
@@ -105,9 +105,9 @@ class Images:
         farmers: Podman,
         workloads: Path,
         allowed_registries: Sequence[str],
-        uploads: UploadedImages,
+        uploads: Uploads,
     ) -> None:
-        self._uploads = uploads
+        self.uploads = uploads
         self._storage = storage
         self._podman = storage.podman
         self._farmers = farmers
@@ -139,7 +139,7 @@ class Images:
         if record.image and self._podman.inspect("image", record.image.id):
             return record.image
         if is_uploaded(name):
-            self._uploads.wait_for(task, read_image_digest(name))
+            self.uploads.wait_for(task, read_image_digest(name))
         try:
             with self._backoff.attempt(workload):
                 task.set("pending", _PULLING.format(name))
@@ -249,7 +249,7 @@ class Images:
         task.set("pending", "unpacking its uploaded image")
         with TemporaryDirectory(dir=self._storage.downloads) as folder:
             image = Path(folder, "image")
-            with self._uploads.expose(task, digest, image):
+            with self.uploads.expose(task, digest, image):
                 return self._pull_folder(image, watch)
 
     def _pull_folder(self, folder: Path, watch: Callable[[], None]) -> str:

@@ -4,10 +4,8 @@ A copy is named after its path and the content that was ordered. One that was wr
 so a version that orders the same file again, as after a failed deploy, finds it as it was left.
 """
 
-import hashlib
 import os
 import posixpath
-import stat
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -16,10 +14,11 @@ import msgspec
 
 from ...common.private_files import replace_private_file
 from ...errors import Conflict
-from ...rules import File, WorkloadOptions, find_mountpoint
+from ...rules import WorkloadOptions, find_mountpoint
 from ...rules.hosting._build_record import BuildRecord
 from ...rules.hosting._data_copies import list_copied_folders
 from ...rules.hosting._data_layout import SIDE_SUFFIXES
+from ...rules.reservation._files import describe_file
 from ..containers._arguments import name_copy, normal_path, read_only_mounts
 from ..containers._volume_populate import open_folder
 from ..system._process import short_hash
@@ -101,18 +100,15 @@ def describe_copies(workload: LocalWorkload, options: WorkloadOptions, layer: Ma
 
 def note_digests(copies: Copies, workload: LocalWorkload, options: WorkloadOptions) -> None:
     """Add what tells sent files from a program's changes, once they are in a volume. ``options`` are unsealed."""
-    copies.digests = {normal_path(path): digest_file(file) for path, file in options.files.items()}
+    copies.digests = {normal_path(path): describe_file(file).digest for path, file in options.files.items()}
     copies.version = identify_version(workload) if options.files else ""
 
 
-def digest_file(file: File) -> str:
-    """Return a digest of the content of a file, and of whether it is executable."""
-    return hashlib.sha256(b"%o:%b" % (file.mode & stat.S_IXUSR, file.content)).hexdigest()[:32]
-
-
 def identify_version(workload: LocalWorkload) -> str:
-    """Return a name for the files of a version. Only a rollback repeats one, as each edit is sealed anew."""
-    return short_hash(workload.options.sealed)
+    """Return a name for the files of a version. Only a rollback repeats one."""
+    options = workload.options
+    revision = [options.files_revision] if options.files_revision else []
+    return short_hash(options.sealed, *revision, *sorted(options.uploads.values()))
 
 
 def list_written_copies(workload: LocalWorkload) -> list[str]:

@@ -10,8 +10,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
-from ...rules import WorkloadOptions
+from ...rules import File, WorkloadOptions
 from ...rules.hosting._data_layout import SINGLE_FILE
+from ...rules.reservation._files import is_private
 from ..containers._arguments import list_single_files, normal_path
 from ..containers._volume_populate import is_empty, lock_volume, make_file
 from ..system._mounts import clone_mounts, restrict_mounts
@@ -28,17 +29,17 @@ def open_single_files(
         trees = {}
         for target in list_single_files(options):
             hers = options.files.get(target) if target in options.filled else None
-            trees[target] = _clone(mounted[target], target, workload.uid_base, hers.content if hers else b"")
+            trees[target] = _clone(mounted[target], target, workload.uid_base, hers or File(b""))
             stack.callback(os.close, trees[target])
             restrict_mounts(trees[target], None, is_read_only=target in read_only)
         yield trees
 
 
-def _clone(volume: Path, target: str, owner: int, content: bytes) -> int:
-    """Return a new mount of the file of a volume. Only an empty volume gets one with that ``content``."""
+def _clone(volume: Path, target: str, owner: int, file: File) -> int:
+    """Return a new mount of the file of a volume. Only an empty volume gets the customer's ``file``."""
     with lock_volume(volume):
         if is_empty(volume) or _is_half_made(volume / SINGLE_FILE):
-            make_file(volume, f"/{SINGLE_FILE}", owner, content)
+            make_file(volume, f"/{SINGLE_FILE}", owner, file.content, file.mode if is_private(file.mode) else 0o666)
     with suppress(FileNotFoundError):
         opened = os.open(volume / SINGLE_FILE, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC)
         try:

@@ -1,8 +1,13 @@
-"""Writes a customer's files into the volumes of her mounted folders, and keeps what programs have made of them.
+"""Writes a customer's files into the volumes of mounted folders, and keeps what programs have made of them.
 
-Begin with `_mounts`, which does this for one container. `_filling` decides about each file of one volume, and keeps the
-record. `_joining` adds the files of a service to a volume that has others already. `_tree` reads and changes files
-without following a tenant's links.
+_delivery  does this for one container at its start; begin here
+_mounts    the volumes of that container, and how earlier copies get into them
+_filling   decides about each file of one volume
+_record    what a volume remembers of that
+_sent_files, _staging  the customer's files, and their owners and modes in a volume
+_users     whom a container runs as
+_joining   adds the files of a service to a volume that has others already
+_tree, _contents  read and change files without following a tenant's links
 """
 
 __all__: list[str] = []

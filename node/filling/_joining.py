@@ -11,10 +11,9 @@ from collections.abc import Iterable, Mapping
 from ...rules.hosting._data_layout import SIDE_SUFFIXES
 from ..containers._volume_copy import stage_copy
 from ..containers._volume_populate import open_folder, path_to
-from ._filling import Filling, has_data, has_digest, list_logs
-from ._tree import Tree
-
-_CHUNK = 2**20  # bytes
+from ._contents import has_data, has_digest, list_logs
+from ._filling import Filling
+from ._tree import CHUNK, Tree
 
 
 def join_folder(
@@ -31,7 +30,7 @@ def join_folder(
             for name in _without_logs(own.list_names(parent)):
                 path = posixpath.join(parent, name)
                 new_path = posixpath.join(folder, path)
-                if _is_folder(own, path) and _is_folder(volume, new_path):
+                if own.is_folder(path) and volume.is_folder(new_path):
                     waiting.append(path)
                 else:
                     _join_entry(filling, new_path, own, path, digests.get(path, ""))
@@ -76,11 +75,6 @@ def _read_last_write(tree: Tree, path: str) -> int:
     return max((status.st_mtime_ns for status in statuses if status), default=0)
 
 
-def _is_folder(tree: Tree, path: str) -> bool:
-    status = tree.stat(path)
-    return bool(status and stat.S_ISDIR(status.st_mode))
-
-
 def _is_same(tree: Tree, path: str, other: Tree, other_path: str) -> bool:
     parts = _list_parts(tree, path)
     if parts != _list_parts(other, other_path):
@@ -98,7 +92,7 @@ def _has_same_content(tree: Tree, path: str, other: Tree, other_path: str) -> bo
     if not stat.S_ISREG(status.st_mode):
         return True
     with tree.open_file(path) as file, other.open_file(other_path) as other_file:
-        while chunk := file.read(_CHUNK):
-            if chunk != other_file.read(_CHUNK):
+        while chunk := file.read(CHUNK):
+            if chunk != other_file.read(CHUNK):
                 return False
         return not other_file.read(1)

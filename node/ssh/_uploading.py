@@ -1,16 +1,21 @@
-"""The tools that receive an image. They take only the blobs of a signed manifest, so co-signers are not bypassed."""
+"""The tools that receive an image or a folder. They take only what is signed, so co-signers are not bypassed."""
 
 import time
 import zlib
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
+from typing import BinaryIO, cast
 
 import msgspec
 
 from ...client import ssh_protocol as protocol
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable
-from ...rules.hosting._uploads import CODE_VOLUME, KEPT_VERSIONS
+from ...rules.hosting._uploads import CODE_VOLUME, KEPT_VERSIONS, ImageManifest
+from ...rules.reservation._files import MAX_INDEX_BYTES, digest_index
 from ..backups._app import App
+from ..uploads._store import Read, read_chunks
 from ..uploads._volume import CodeVolume
 from ._inside import POLL_INTERVAL
 from ._work import Work
@@ -18,17 +23,20 @@ from ._work import Work
 _REVISION_TIMEOUT = 1800.0  # seconds for a busy node to take a revision, and to mount or grow its volume
 _TIMEOUT = 60.0  # seconds for the next bytes of an upload
 _PROGRESS_INTERVAL = 3.0  # seconds
+_MAX_WINDOW = 8 * 2**20  # bytes
+_DAMAGED = "the upload is damaged: it cannot be decompressed"
 
 
-def serve_upload(work: Work, app: App, request: protocol.Offer | protocol.Upload) -> None:
-    """Run one of the two tools for the code volume of an app."""
-    code = _await_volume(work, app, request)
+def serve_upload(work: Work, app: App, request: protocol.UploadRequest) -> None:
+    """Run one of the tools for the code volume of an app."""
+    digest = request.manifest.digest if isinstance(request, protocol.Offer | protocol.Upload) else request.digest
+    code = _await_volume(work, app, digest, request.revision)
 
     def check() -> None:
         while any(task.is_frozen for task in app.list_tasks()):  # in a pool, nothing else holds these writes
             work.wait(POLL_INTERVAL)
-        if request.manifest.digest not in app.revision.uploads:
-            raise PermissionDenied(f"revision {app.revision.text.number}, which the node has, does not name this image")
+        if digest not in app.revision.uploads:
+            raise PermissionDenied(f"revision {app.revision.text.number}, which the node has, does not name this")
         if app.code is not code:
             raise Conflict(f"the volume {CODE_VOLUME} is being changed or deleted")
         if obstacle := app.obstacle:
@@ -36,29 +44,69 @@ def serve_upload(work: Work, app: App, request: protocol.Offer | protocol.Upload
 
     with _taking_turn(work, app, code):
         check()
-        if isinstance(request, protocol.Offer):
-            in_use = {*app.revision.uploads, *app.build_manifest().images.values()}
-            code.store.admit(request.manifest, in_use, KEPT_VERSIONS * len(app.revision.uploads))
-            work.write(msgspec.json.encode(code.store.list_missing(request.manifest)))
-            return
-        sizes = request.manifest.sizes
-        if not sizes.keys() >= set(request.blobs):
-            raise InputError("the upload has a blob that is not part of its image")
         stream = _Input(work, check)
-        for digest in request.blobs:
-            code.store.receive(digest, sizes[digest], stream.read)
+        match request:
+            case protocol.Offer():
+                _admit_image(app, code, request.manifest)
+                work.write(msgspec.json.encode(code.store.list_missing(request.manifest)))
+            case protocol.Upload():
+                _receive_image(code, request, _Progress(work, _Inflating(stream).read).read)
+            case protocol.OfferFolder():
+                work.write(_admit_folder(app, code, request, _unpack_zstd(stream)))
+            case protocol.UploadFolder():
+                code.folders.receive(digest, _Progress(work, _unpack_zstd(stream)).read)
 
 
-def _await_volume(work: Work, app: App, request: protocol.Offer | protocol.Upload) -> CodeVolume:
-    """Return the code volume once the node has the revision with an image. The customer can be quicker than a poll."""
+def _admit_image(app: App, code: CodeVolume, manifest: ImageManifest) -> None:
+    in_use = _list_used(app)
+    admit = partial(code.store.admit, manifest, in_use, KEPT_VERSIONS * len(app.revision.uploads))
+    try:
+        admit()
+    except Conflict:
+        code.folders.drop_unused(in_use)
+        admit()
+
+
+def _receive_image(code: CodeVolume, request: protocol.Upload, read: Read) -> None:
+    sizes = request.manifest.sizes
+    if not sizes.keys() >= set(request.blobs):
+        raise InputError("the upload has a blob that is not part of its image")
+    for digest in request.blobs:
+        code.store.receive(digest, sizes[digest], read)
+
+
+def _admit_folder(app: App, code: CodeVolume, request: protocol.OfferFolder, read: Read) -> bytes:
+    """Return the answer to the offer of a folder."""
+    text = b"".join(read_chunks(read, MAX_INDEX_BYTES))
+    if digest_index(text) != request.digest:
+        raise Conflict("the upload is damaged: its index is not what you have signed")
+    in_use = _list_used(app)
+    offer = partial(code.folders.offer, text, request.size, in_use, KEPT_VERSIONS * len(app.revision.uploads))
+    try:
+        missing = offer()
+    except Conflict:
+        code.store.drop_unused(in_use)
+        missing = offer()
+    return b"".join(b"1" if is_missing else b"0" for is_missing in missing)
+
+
+def _list_used(app: App) -> set[str]:
+    """Return the digests of the uploads that an app is to get, that it runs with, or that it can fall back to."""
+    records = [record for task in app.list_users() for record in task.workload.records().values()]
+    folders = (digest for record in records for digest in record.uploads)
+    return {*app.revision.uploads, *app.build_manifest().images.values(), *folders}
+
+
+def _await_volume(work: Work, app: App, digest: str, number: int) -> CodeVolume:
+    """Return the code volume once the node has the revision of an upload. The customer can be quicker than a poll."""
     deadline = time.monotonic() + _REVISION_TIMEOUT
     while time.monotonic() < deadline:
         revision = app.revision
-        has_text = request.manifest.digest in revision.uploads or revision.text.number >= request.revision
+        has_text = digest in revision.uploads or revision.text.number >= number
         if has_text and (code := app.code):
             return code
         work.wait(POLL_INTERVAL)
-    raise Unavailable(f"the node does not have revision {request.revision} with its volume {CODE_VOLUME} yet")
+    raise Unavailable(f"the node does not have revision {number} with its volume {CODE_VOLUME} yet")
 
 
 @contextmanager
@@ -74,36 +122,67 @@ def _taking_turn(work: Work, app: App, code: CodeVolume) -> Iterator[None]:
         app.notify()
 
 
+@dataclass(frozen=True)
 class _Input:
-    """Decompresses the input of a tool, and writes its progress. ``check`` raises to end it."""
+    """The input of a tool. ``_check`` raises to end it."""
 
-    def __init__(self, work: Work, check: Callable[[], None]) -> None:
-        self._work = work
-        self._check = check
+    _work: Work
+    _check: Callable[[], None]
+
+    def read(self, _limit: int = 0) -> bytes:
+        """Return the next bytes as they arrive; none at the end."""
+        deadline = time.monotonic() + _TIMEOUT
+        while time.monotonic() < deadline:
+            self._check()
+            if (data := self._work.read(POLL_INTERVAL)) is not None:
+                return data
+        raise Unavailable(f"the node has received nothing for {_TIMEOUT:.0f} s")
+
+
+class _Inflating:
+    """Decompresses a zlib stream."""
+
+    def __init__(self, stream: _Input) -> None:
+        self._stream = stream
         self._decompressor = zlib.decompressobj()
+
+    def read(self, limit: int) -> bytes:
+        try:
+            data = self._decompressor.decompress(self._decompressor.unconsumed_tail, limit)
+            while not (data or self._decompressor.eof) and (compressed := self._stream.read()):
+                data = self._decompressor.decompress(compressed, limit)
+        except zlib.error as error:
+            raise Conflict(_DAMAGED) from error
+        return data
+
+
+def _unpack_zstd(stream: _Input) -> Read:
+    import zstandard  # few nodes need it
+
+    reader = zstandard.ZstdDecompressor(max_window_size=_MAX_WINDOW).stream_reader(cast("BinaryIO", stream))
+
+    def read(limit: int) -> bytes:
+        try:
+            return reader.read(limit)
+        except zstandard.ZstdError as error:
+            raise Conflict(_DAMAGED) from error
+
+    return read
+
+
+class _Progress:
+    """Now and then, writes how many bytes were read."""
+
+    def __init__(self, work: Work, read: Read) -> None:
+        self._work = work
+        self._read = read
         self._received = 0
         self._reported = time.monotonic()
 
     def read(self, limit: int) -> bytes:
-        data = self._decompress(self._decompressor.unconsumed_tail, limit)
-        while not (data or self._decompressor.eof) and (compressed := self._read_compressed()):
-            data = self._decompress(compressed, limit)
+        data = self._read(limit)
         self._received += len(data)
         if time.monotonic() - self._reported > _PROGRESS_INTERVAL:
             self._work.write(b"%d\n" % self._received)
             self._reported = time.monotonic()
         return data
-
-    def _decompress(self, compressed: bytes, limit: int) -> bytes:
-        try:
-            return self._decompressor.decompress(compressed, limit)
-        except zlib.error as error:
-            raise Conflict("the upload is damaged: it cannot be decompressed") from error
-
-    def _read_compressed(self) -> bytes:
-        deadline = time.monotonic() + _TIMEOUT
-        while time.monotonic() < deadline:
-            self._check()
-            if (compressed := self._work.read(POLL_INTERVAL)) is not None:
-                return compressed
-        raise Unavailable(f"the node has received nothing for {_TIMEOUT:.0f} s")

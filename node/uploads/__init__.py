@@ -1,7 +1,7 @@
-"""The images that customers upload in place of a registry (``docs/build.md``).
+"""The images and the large folders that customers upload (``docs/build.md``).
 
-`_store` keeps them in the code volume of an app, and `_volume` reports which it has. `_loading` gives them to podman.
-They arrive through ``ssh/_uploading``.
+`_store` keeps the images in the code volume of an app, `_folders` the folders, and `_volume` reports which it has.
+`_loading` gives them to containers. They arrive through ``ssh/_uploading``.
 """
 
 __all__: list[str] = []

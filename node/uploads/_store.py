@@ -1,4 +1,4 @@
-"""The files of a code volume: one for each manifest and each blob, named after its digest.
+"""The images in a code volume: a file for each manifest and each blob, named after its digest.
 
 A customer can put anything into her volume, for example by a restore. So no symbolic link is followed, and each blob is
 verified before it is used. A deploy reads only the blobs that have changed since the agent last verified them.
@@ -39,7 +39,7 @@ _MAX_IMAGES = 512
 
 
 class DamagedBlob(Exception):
-    """A manifest or a layer is missing, is no regular file, or does not have the content that its name says."""
+    """An uploaded file is missing, is no regular file, or does not have the content that its name says."""
 
 
 def name_manifest(digest: str) -> str:
@@ -106,6 +106,10 @@ class ImageStore:
             os.utime(self._folder / name_manifest(other.digest), follow_symlinks=False)
         text = manifest.encode()
         self._write(name_manifest(manifest.digest), manifest.digest, len(text), BytesIO(text).read)
+
+    def drop_unused(self, in_use: Collection[str]) -> None:
+        """Delete all images that are not ``in_use``."""
+        self._keep_only([manifest for manifest in self._list_manifests() if manifest.digest in in_use])
 
     def receive(self, digest: str, length: int, read: Read) -> None:
         """Store a blob of an admitted image, or raise `Conflict` if other bytes arrive."""
@@ -202,7 +206,7 @@ class ImageStore:
         try:
             with partial.open("xb") as file:
                 os.fchown(file.fileno(), self._owner, self._owner)
-                for chunk in _read_chunks(read, length):
+                for chunk in read_chunks(read, length):
                     content.update(chunk)
                     file.write(chunk)
                 if file.tell() < length:
@@ -228,7 +232,8 @@ class ImageStore:
         sync(self._folder)  # ext4 reuses the blocks only after that
 
 
-def _read_chunks(read: Read, length: int) -> Iterator[bytes]:
+def read_chunks(read: Read, length: int) -> Iterator[bytes]:
+    """Yield up to ``length`` bytes."""
     while length and (chunk := read(min(length, _CHUNK))):
         length -= len(chunk)
         yield chunk
@@ -236,7 +241,7 @@ def _read_chunks(read: Read, length: int) -> Iterator[bytes]:
 
 def _compute_hash(read: Read, length: int) -> str:
     content = hashlib.sha256()
-    for chunk in _read_chunks(read, length):
+    for chunk in read_chunks(read, length):
         content.update(chunk)
     return content.hexdigest()
 

@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from ...rules.hosting._uploads import CodeReport
 from ..system._disks import is_pooled
 from ..system._workload import LocalWorkload
+from ._folders import FolderStore
 from ._store import ImageStore
 
 _PATIENCE = 120.0  # seconds without an upload, after which the customer is told of a missing image
@@ -16,14 +17,16 @@ class CodeVolume:
     """A mounted code volume. Thread-safe.
 
     Attributes:
-        store: its files. Call `refresh` after they have changed.
-        images: the bytes of each complete image, by its digest.
+        store: its images. Call `refresh` after they have changed.
+        folders: its uploaded folders, likewise.
+        images: the bytes of each complete image and folder index, by its digest.
         uploading: is held during an upload.
     """
 
     def __init__(self, volume: LocalWorkload) -> None:
         disk = volume.folder / "disk"
         self.store = ImageStore(disk, volume.uid_base, is_pooled(disk))
+        self.folders = FolderStore(disk, volume.uid_base, is_pooled(disk))
         self.images: Mapping[str, int] = {}
         self.uploading = threading.Lock()
         self._listing = threading.Lock()
@@ -31,8 +34,12 @@ class CodeVolume:
 
     def refresh(self) -> None:
         with self._listing:
-            self.images = dict(sorted(self.store.list_images().items()))
+            self.images = dict(sorted((self.store.list_images() | self.folders.list_indexes()).items()))
             self._refreshed = time.monotonic()
+
+    def has_intact(self, digest: str) -> bool:
+        """Return whether an image or a folder is complete and undamaged. This reads all of it."""
+        return self.store.has_intact(digest) or self.folders.has_intact(digest)
 
     def build_report(self, signed: Collection[str], arrived: float, now: float) -> CodeReport:
         """Return its report. The ``signed`` digests have ``arrived`` at some value of `time.monotonic`."""

@@ -14,6 +14,8 @@ _VARIABLE = "build.variable."
 _OMITS_SECRETS = "build.omits_secrets"
 _OMITS_GIT = "build.omits_git"
 _HAS_POLICIES = "build.has_policies"
+_SENDS_MODES = "build.sends_modes"
+_DEFAULT_MODE = "build.default_mode."
 _NO_DIGEST = "".zfill(32)
 
 
@@ -27,6 +29,7 @@ class BuildRecord(NamedTuple):
     copied_folders: tuple[str, ...] | None = None  # the writable folders that are copies; None if that is not noted
     has_policies: bool = False  # whether it has all that its file says about restarts; version 0.22 left some out
     omits_git: bool = False  # whether ``.git`` and each ``.env`` were kept out, too; version 0.22 let them in
+    default_modes: tuple[str, ...] | None = None  # the files without their own modes; None for all, as up to 0.22
 
     @classmethod
     def read(cls, labels: Collection[str]) -> Self:
@@ -39,7 +42,11 @@ class BuildRecord(NamedTuple):
         omits_secrets, has_policies, omits_git = (
             label in labels for label in (_OMITS_SECRETS, _HAS_POLICIES, _OMITS_GIT)
         )
-        return cls(folders, variables, omits_secrets, fixed_code, copied_folders, has_policies, omits_git)
+        paths = tuple(label.removeprefix(_DEFAULT_MODE) for label in labels if label.startswith(_DEFAULT_MODE))
+        default_modes = paths if _SENDS_MODES in labels else None
+        return cls(
+            folders, variables, omits_secrets, fixed_code, copied_folders, has_policies, omits_git, default_modes
+        )
 
     def as_labels(self) -> dict[str, str]:
         """Return its entries for the option ``secrets``."""
@@ -48,6 +55,8 @@ class BuildRecord(NamedTuple):
         labels += [f"{_VARIABLE}{name}" for name in self.variables]
         if self.copied_folders is not None:
             labels += [_LISTS_COPIED, *(f"{_COPIED}{folder}" for folder in self.copied_folders)]
+        if self.default_modes is not None:
+            labels += [_SENDS_MODES, *(f"{_DEFAULT_MODE}{path}" for path in self.default_modes)]
         if self.omits_secrets:
             labels.append(_OMITS_SECRETS)
         if self.omits_git:

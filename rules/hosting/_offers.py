@@ -11,7 +11,7 @@ from ...models.documents import Container
 from ..reservation._backups import DEFAULT_KEEP_DAYS, RECOVERY_FEATURE
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
-from ..reservation._options import FILLED_FEATURE, HARDENING_FEATURE, OPTION_FEATURES, RESTARTS_FEATURE
+from ..reservation._options import FILLED_FEATURE, HARDENING_FEATURE, OPTION_FEATURES, RESTARTS_FEATURE, SYNC_FEATURE
 from ..status._pools import Pool
 from ._registries import may_pull_from, registry_of
 from ._uploads import UPLOAD_FEATURE, is_uploaded
@@ -24,7 +24,7 @@ IMAGES = ("docker", "flist")
 
 _OTHERS = "workloadmanager node list shows what other nodes offer"
 _FIRST_USER_PORT = 1024
-_LATE_FEATURES = (RESTARTS_FEATURE, HARDENING_FEATURE, "tty", "extra_hosts")  # a node of 0.22 refuses their options
+_LATE_FEATURES = (RESTARTS_FEATURE, HARDENING_FEATURE, SYNC_FEATURE, "tty", "extra_hosts")  # 0.22 refuses their options
 _FEATURES_OF_0_9 = {"options", "networks", "change"}
 _FEATURES_OF_0_17 = _FEATURES_OF_0_9 | {"stop", "mounts", "hostname", "grace", "backup"}
 

@@ -1,7 +1,7 @@
-"""Images that a customer uploads to her node, in place of a registry (``docs/build.md``).
+"""What a customer uploads to a node: images in place of a registry (``docs/build.md``), and large mounted folders.
 
-The address of such an image ends with the digest of its manifest, so her signature covers its content and its size. The
-node keeps it in the volume `CODE_VOLUME` of her app, which is paid for, backed up and moved like any other.
+The signed text has the digest of an image's manifest, or of a folder's index, so it covers all of their content. The
+node keeps them in the volume `CODE_VOLUME` of the app, which is paid for, backed up and moved like any other.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -15,6 +15,7 @@ from ...errors import Problem
 from ...models.documents import Data, Result
 from ..reservation._case import Case, WorkloadRef
 from ..reservation._enums import WorkloadKind
+from ..reservation._options import WorkloadOptions
 
 UPLOAD_FEATURE = "upload"
 """The feature of a node that runs such images. To receive one, it also needs SSH."""
@@ -23,10 +24,11 @@ UPLOADED = "localhost/uploaded"
 """What stands for the registry in their names. No client and no node of any version asks a registry for these."""
 
 CODE_VOLUME = "built.code"
-KEPT_VERSIONS = 5  # of each image, as far as they fit
+KEPT_VERSIONS = 5  # of each image and folder, as far as they fit
 MAX_LAYERS = 256
 AWAITS_UPLOAD = "waiting for its image, which workloadmanager up uploads"
-"""The progress message of a container."""
+AWAITS_FILES = "waiting for its files, which workloadmanager up uploads"
+"""The progress messages of a container."""
 
 CODE_REPORT = "uploaded_code"
 """The field with the `CodeReport` in the ``data_json`` of the volume's result."""
@@ -69,8 +71,8 @@ class ImageManifest(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_
 class CodeReport(msgspec.Struct, frozen=True, omit_defaults=True):
     """What a node reports of the code volume of an app."""
 
-    images: Mapping[str, int] = {}  # the bytes of each complete image, by its digest
-    is_stalled: bool = False  # whether a signed image is missing, and nobody is uploading it
+    images: Mapping[str, int] = {}  # the bytes of each complete image and folder index, by its digest
+    is_stalled: bool = False  # whether a signed one is missing, and nobody is uploading it
 
 
 class _VolumeData(msgspec.Struct):
@@ -87,10 +89,10 @@ def read_image_digest(image: str) -> str:
     return image.partition("@")[2]
 
 
-def list_uploaded_digests(data: Data) -> frozenset[str]:
-    """Return the digests of the uploaded images that a reservation names."""
+def list_uploaded_digests(data: Data, options: Iterable[WorkloadOptions]) -> frozenset[str]:
+    """Return the digests of the uploaded images and folders that a reservation names."""
     images = filter(is_uploaded, (container.flist for container in data.containers))
-    return frozenset(map(read_image_digest, images))
+    return frozenset(map(read_image_digest, images)).union(*(each.uploads.values() for each in options))
 
 
 def find_code_volume(workloads: Iterable[WorkloadRef]) -> WorkloadRef | None:
@@ -111,19 +113,22 @@ def find_code_report(results: Iterable[Result]) -> CodeReport | None:
 
 
 def needs_upload(case: Case) -> bool:
-    """Return whether the node of a running reservation lacks an image until its customer acts."""
+    """Return whether the node of a running reservation lacks an upload until its customer acts."""
     report = find_code_report(case.reservation.results)
     if report is None or not report.is_stalled or case.has_expired:
         return False
-    return not list_uploaded_digests(case.reservation.data_reservation) <= report.images.keys()
+    return not list_uploaded_digests(case.reservation.data_reservation, case.options) <= report.images.keys()
 
 
 def check_code_volume(workloads: Sequence[WorkloadRef]) -> Iterator[Problem]:
-    """Check that each container with an uploaded image has the volume for it on its node."""
+    """Check that each container with an uploaded image or folder has the volume for it on its node."""
     volume = find_code_volume(workloads)
     for ref in workloads:
-        if ref.kind is not WorkloadKind.container or not is_uploaded(ref.container.flist):
+        if ref.kind is not WorkloadKind.container or (volume and volume.node_ids == ref.node_ids):
             continue
-        if volume is None or volume.node_ids != ref.node_ids:
+        if is_uploaded(ref.container.flist):
             reason = f"is an uploaded image, which needs the volume {CODE_VOLUME} of its app"
             yield Problem(f"{reason}; workloadmanager up adds both for a service with build", f"{ref.path}.flist")
+        elif ref.options and ref.options.uploads:
+            reason = f"has uploaded files, which need the volume {CODE_VOLUME} of its app"
+            yield Problem(f"{reason}; order it with workloadmanager up", ref.path)

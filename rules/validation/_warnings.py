@@ -261,6 +261,8 @@ def _describe_conflict(who: str, conflict: FileConflict) -> str:
 
 def describe_aside(conflict: FileConflict) -> str:
     """Return the end of each warning about a file that was set aside."""
+    if not conflict.aside:  # that of a single file is out of sight
+        return "is set aside, and comes back with a rollback"
     return f"is set aside as {printable(brief(conflict.aside, 200))}, where cp gets it"
 
 

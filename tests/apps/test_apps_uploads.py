@@ -203,8 +203,8 @@ def test_after_the_payment_up_sends_the_signed_image_or_else_a_new_build(grid, a
         assert "Run up again then" in grid.sign("up --publish web", 3)
     grid.run("reservation sign farmer 2 --key farmer")
     grid.is_upload_stalled = True
-    until(lambda: "run up, to upload an image" in grid.run("attention"), "her task")
-    assert "nobody is uploading" in grid.run("reservation watch 2 --until running --timeout 20", 1)
+    until(lambda: "run up, to finish an upload" in grid.run("attention"), "her task")
+    assert "nobody is sending" in grid.run("reservation watch 2 --until running --timeout 20", 1)
     if not has_image:
         builder.images.clear()
     assert alice.plan_up().apply().status.revision == revision

@@ -97,7 +97,7 @@ _DOES = {
         "has backups that need a longer pause in {} reservations",
     ),
     "check_certificate": ("has a certificate that ends soon", "has certificates that end soon in {} reservations"),
-    "upload": ("has to upload an image", "has to upload images for {} reservations"),
+    "upload": ("has to finish an upload", "has to finish uploads for {} reservations"),
     "free_space": ("has a volume that is nearly full", "has nearly full volumes in {} reservations"),
     "free_port": ("has lost an open port", "has lost open ports in {} reservations"),
     "sign_customer": ("has to sign a reservation", "has to sign {} reservations"),

@@ -295,13 +295,15 @@ class Earlier:
 
 def _fit(options: _Fields, neighbours: Sequence[str], *, is_same: bool) -> list[str]:
     """Remove the options that a copied container cannot keep. Return remarks on what is missing."""
-    for name in ("attempt", "pull", "rerun", "has_run", "secrets"):  # these only distinguish the earlier revisions
+    # These only distinguish the earlier revisions.
+    for name in ("attempt", "pull", "rerun", "has_run", "secrets", "files_revision", "overwrites"):
         options.pop(name, None)
     options.pop("millicores", None)  # the form has them
     gone = [name for name in options.get("depends_on", ()) if name not in neighbours]
     for name in gone:
         del options["depends_on"][name]
     lacks = [f"does not wait for {name}" for name in gone]
+    lacks += [f"lacks the files that up has uploaded to {target}" for target in options.pop("uploads", ())]
     if options.pop("ports", None):
         lacks.append("opens no ports")
     if options.pop("shared_networks", None):

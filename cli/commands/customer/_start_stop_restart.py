@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Annotated
 
 from typer import Option
 
+from ....errors import WorkloadManagerError
 from ..._command import Timeout, command
-from ..._lazy import client
+from ..._lazy import apps, client
 from ..._session import Session
+from ..._text import Style
 from ...reservations._changing import DryRun, Run, Yes
 from ...reservations._customer import OwnKey, find_customer_of
 from ._connection import open_connection, run_tool
-from ._services import Services, select_services
-from ._up_files import Name, Owner
+from ._services import Selection, Services, select_services
+from ._up_files import Name, Owner, open_file
 
 SHARE = "Give a moved or restored app the folders that it lacks in this one; can be repeated."
 Share = Annotated[list[str] | None, Option(metavar="DIR|none", help=SHARE)]
@@ -68,7 +71,9 @@ def restart(session: Session, services: Services = None, *, key: OwnKey = "", na
 
     Unless you name them, services that are stopped and jobs that are done are left out.
     """
-    selection = select_services(Owner(session, key), services or (), name)
+    owner = Owner(session, key)
+    selection = select_services(owner, services or (), name)
+    _mention_edits(owner, selection, name)
     if len(selection.workloads) == 1:
         with open_connection(session, selection.find_gwid(session), key) as connection:
             run_tool(connection, client.ssh_protocol.Restart())
@@ -78,3 +83,18 @@ def restart(session: Session, services: Services = None, *, key: OwnKey = "", na
         restarted = customer.restart(selection.reservation_id, selection.services)
     if session.as_json:
         session.result({"workload_ids": restarted})
+
+
+def _mention_edits(owner: Owner, selection: Selection, name: str) -> None:
+    """Say if a service restarts with older files than this folder has. Under Docker, it would get the new ones."""
+    session = owner.session
+    edited = list[str]()
+    with suppress(WorkloadManagerError):  # this folder has no file that can be read
+        file = open_file(session, "")
+        edited = apps.list_edited(session.manager, owner.find_customer(), file, name, selection.reservation_id)
+    named = {service.lower() for service in selection.services}
+    if edited := [service for service in edited if not named or service.lower() in named]:
+        session.note(
+            f"You have changed mounted files of {', '.join(edited)}. A restart does not send them; up does.",
+            Style.WARNING,
+        )

@@ -1,31 +1,32 @@
 """Copies local files, configs and secrets into the services that mount them."""
 
 import re
+from collections.abc import Collection, Mapping
+from contextlib import suppress
 from dataclasses import replace
+from shlex import quote
 
 from ....errors import InputError
-from ....rules import MAX_FILES_BYTES, File
+from ....rules import MAX_FILES_BYTES, File, find_mountpoint
+from ....rules.hosting._data_layout import DATABASE_HEAD, is_database
+from ....rules.reservation._files import get_default_mode, is_private
 from ....schema import brief, near_miss
 from ...inputs._options import whole_number
 from .. import _keys as keys
-from .._folder import joined
+from .._folder import LocalFile, joined
 from .._project import Reading, Service
 from .._reader import Reader
 from .._tree import Part
+from ._bind import Bind
 from ._shares import advise_sharing
 
 _OCTAL = re.compile(r"0o?[0-7]{1,4}|1?[4-7][04-7]{2}|[67][0-7]{2}")  # other numbers are what YAML makes of these
-_MAX_FILES = 128
-_TOO_MUCH = f"a project carries {MAX_FILES_BYTES // 1024} KiB of files; put these into the image, or use a volume"
+MAX_FILES = 128
+_TOO_MUCH = f"configs, secrets and code can have {MAX_FILES_BYTES // 1024} KiB together; mount more under volumes"
 
 
 class CannotCopy(Exception):
-    """A mounted file or folder is too large for a reservation, or is not readable."""
-
-    @property
-    def cause(self) -> str:
-        """Its message without the advice, which does not hold once the app has data there."""
-        return str(self).partition("; ")[0]
+    """A mounted file or folder is too large to be sealed, or is not readable."""
 
 
 class Copies:
@@ -35,25 +36,51 @@ class Copies:
         self._reader = reader
         self._remaining_bytes = MAX_FILES_BYTES
 
-    def add_mounted(self, service: Service, part: Part, name: str, target: str) -> list[str]:
+    def add_mounted(self, bind: Bind) -> list[str]:
         """Copy a file or a folder of the project, and return its paths; none if it is empty or missing."""
         try:
-            paths = self._paths(part, name)
-            self._copy(service, name, paths, target)
+            files = dict(self._list_files(bind))
+            self.choose_modes(bind, files)
+            self._copy(bind.service, files, bind.target)
         except InputError as error:
             raise CannotCopy(error.message) from error
-        return paths
+        return list(files)
 
-    def _paths(self, part: Part, name: str) -> list[str]:
-        """Return the paths of the files in a folder of the project, or an empty path for a file."""
-        kind = self._reader.folder.kind(name)
-        if kind != "folder":
-            return [""] if kind == "file" else []
-        self._reader.spend(part, 8192)
+    def _list_files(self, bind: Bind) -> dict[str, LocalFile]:
+        if self._reader.folder.kind(bind.name or "") == "folder":
+            self._reader.spend(bind.part, 8192)
         try:
-            return self._reader.folder.files_below(name)
+            return self._reader.folder.list_below(bind.name or "").files
         except InputError as error:
             raise InputError(f"{error.message}; for a folder of data, use a named volume") from error
+
+    def choose_modes(self, bind: Bind, files: dict[str, LocalFile]) -> None:
+        """Let the ``files`` of a mount that 0.22 has sent keep their modes, as a program may depend on that."""
+        service = bind.service
+        for target in sorted(service.default_modes):
+            path = "" if target == bind.target else target.removeprefix(f"{bind.target}/")
+            if (file := files.get(path)) is None:
+                continue
+            if file.mode == (mode := get_default_mode(file.mode)) or find_mountpoint(service.overwrites, target):
+                service.default_modes.discard(target)
+            else:
+                files[path] = file._replace(mode=mode)
+                flag = f"--delete-data {quote(f'{service.name}:{target}')}"
+                self._reader.note(
+                    bind.part, f"{brief(target, 200)} keeps the mode {mode:o}; {flag} sends {file.mode:o}"
+                )
+        service.private_files.update(joined(bind.target, path) for path, file in files.items() if is_private(file.mode))
+
+    def is_database(self, bind: Bind) -> bool:
+        """Return whether the source of a mount is a database file."""
+        return is_database(bind.written, self.read_head(bind.name or "", DATABASE_HEAD))
+
+    def read_head(self, name: str, size: int) -> bytes:
+        """Return the beginning of a file; nothing for anything else."""
+        with suppress(InputError):
+            if name and self._reader.folder.kind(name) == "file":
+                return self._reader.folder.read(name, size).content[:size]
+        return b""
 
     def add_missing(self, service: Service, part: Part, written: str, target: str) -> None:
         """Record a file that this computer lacks. That is an error, unless the service has it already."""
@@ -64,22 +91,46 @@ class Copies:
         self._reader.lacks(Reading(service.name, "files", target, written, unset=(written,)), refusal)
         service.copies[target] = written
 
-    def _copy(self, service: Service, name: str, paths: list[str], target: str) -> None:
-        """Copy the files at some paths in a folder. An empty path stands for a single file."""
+    def keep_missing(self, bind: Bind, paths: Collection[str], written: str, target: str) -> bool:
+        """Send some files of the running service once more. Return False if only their sealed box has them."""
+        service = bind.service
+        contents = self._reader.deployed.contents.get(service.name, {})
+        service.private_files.update(set(paths).intersection(self._reader.deployed.private_files.get(service.name, ())))
+        if paths and contents.keys() >= set(paths):
+            service.files |= {path: contents[path] for path in paths}
+            return True
+        self.add_missing(service, bind.part, written, target)
+        del service.copies[target]
+        service.kept_files.update(paths)
+        return False
+
+    def _copy(self, service: Service, local: Mapping[str, LocalFile], target: str) -> None:
+        """Copy files by their paths in a folder. An empty path stands for a single file."""
+        if (count := len(service.files) + len(local)) > MAX_FILES:
+            raise InputError(f"makes {count} files; a service can have {MAX_FILES} configs, secrets and files of code")
         files = dict[str, File]()
         remaining = self._remaining_bytes
-        for path in paths:
-            if not path.isprintable() or {":", ","} & {*path}:
-                raise InputError(f"{brief(joined(name, path))} has a name that cannot be mounted; rename it")
-            file = files[joined(target, path)] = self._reader.folder.read(joined(name, path), remaining)
-            self._reader.spend(service.part, 256 + len(file.content) // 16)
-            if (remaining := remaining - len(file.content)) < 0:
+        for path, file in local.items():
+            if not can_be_mounted(path):
+                raise InputError(f"{brief(file.name)} has a name that cannot be mounted; rename it")
+            content = self._reader.folder.read(file.name, remaining).content
+            files[joined(target, path)] = File(content, file.mode)
+            self._reader.spend(service.part, 256 + len(content) // 16)
+            if (remaining := remaining - len(content)) < 0:
                 raise InputError(_TOO_MUCH)
-        if (count := len(service.files) + len(files)) > _MAX_FILES:
-            raise InputError(f"makes {count} files; a service carries {_MAX_FILES}: put these into the image")
         self._remaining_bytes = remaining
         service.files |= files
-        self._reader.project.files += [joined(name, path) for path in paths]
+        self._reader.project.files += [file.name for file in local.values()]
+
+    def measure_config(self, key: str, name: str) -> int:
+        """Return about the bytes of an entry of ``configs`` or ``secrets``. Errors are reported when it is added."""
+        with self._reader.aside() as reader, suppress(InputError):
+            about = reader.top.get(key).get(name)
+            local = reader.folder.inside(reader.text(about.get("file")).replace("\\", "/"))
+            if local and reader.folder.kind(local) == "file":
+                return reader.folder.describe(local).size
+            return len(reader.text(about.get("content")).encode())
+        return 0
 
     def add_config(self, service: Service, part: Part, key: str, name: str, target: str) -> None:
         """Add the file of an entry of ``configs`` or ``secrets``."""
@@ -97,10 +148,13 @@ class Copies:
             if local is None or self._reader.folder.kind(local) != "file":
                 self.add_missing(service, given["file"], written, target)
             else:
-                self._copy(service, local, [""], target)
+                file = self._reader.folder.describe(local)
+                self._copy(service, {"": file._replace(mode=get_default_mode(file.mode))}, target)
                 self._reader.project.secret_files += [local] if key == "secrets" else []
         else:
             self._write(service, about, target)
+        service.default_modes.discard(target)
+        service.private_files.discard(target)
         if target in service.files:
             service.copies[target] = f"{key}.{name}"
         mode, user, group = (self._reader.text(part.get(each)) for each in ("mode", "uid", "gid"))
@@ -126,6 +180,11 @@ class Copies:
         self._remaining_bytes -= len(content)
         self._reader.sealed(part, service.name, "files", value, target)
         service.files[target] = File(content)
+
+
+def can_be_mounted(path: str) -> bool:
+    """Return whether a sealed file can have some path."""
+    return path.isprintable() and not {":", ","} & {*path}
 
 
 def is_external(reader: Reader, part: Part) -> bool:

@@ -13,8 +13,7 @@ from ....rules.hosting._option_checks import is_path
 from ....schema import brief
 from .._folder import joined
 from .._reader import Reader
-from .._tree import Part
-from ._filled import Bind
+from ._bind import Bind
 
 
 class EmptyFolders:
@@ -28,32 +27,32 @@ class EmptyFolders:
         if name:
             self._mounted.add(name)
 
-    def add(self, bind: Bind, part: Part, mounts: Collection[str]) -> None:
+    def add(self, bind: Bind, mounts: Collection[str]) -> None:
         """Add those of a folder whose volume gets the project's files."""
-        paths = list(self._find(bind, part, mounts).values())
+        paths = list(self._find(bind, mounts).values())
         added = [path for path in paths if is_path(path)][:MAX_EMPTY_FOLDERS]
         bind.service.empty_folders.update(f"{path}/" for path in added)
-        self._note(bind, part, [path for path in paths if path not in added])
+        self._note(bind, [path for path in paths if path not in added])
 
-    def note_missing(self, bind: Bind, part: Part, mounts: Collection[str]) -> None:
+    def note_missing(self, bind: Bind, mounts: Collection[str]) -> None:
         """Name those of a new copy, or of a volume that begins empty. One that is mounted itself has a volume."""
         if bind.sent or self._reader.project.from_docker:
             return
-        found = self._find(bind, part, mounts)
+        found = self._find(bind, mounts)
         is_volume = bind.target in bind.service.volumes
-        self._note(bind, part, [path for name, path in found.items() if not (is_volume and name in self._mounted)])
+        self._note(bind, [path for name, path in found.items() if not (is_volume and name in self._mounted)])
 
-    def _find(self, bind: Bind, part: Part, mounts: Collection[str]) -> dict[str, str]:
+    def _find(self, bind: Bind, mounts: Collection[str]) -> dict[str, str]:
         """Return the path in the container of each one that no other mount hides, by its name in the project."""
         if not bind.name:
             return {}
-        below = self._reader.folder.empty_folders_below(bind.name)
-        self._reader.spend(part, 64 * len(below))
+        below = self._reader.folder.list_below(bind.name).empty_folders
+        self._reader.spend(bind.part, 64 * len(below))
         paths = {joined(bind.name, each): joined(bind.target, each) for each in below}
         return {name: path for name, path in paths.items() if find_mountpoint(mounts, path) == bind.target}
 
-    def _note(self, bind: Bind, part: Part, paths: list[str]) -> None:
+    def _note(self, bind: Bind, paths: list[str]) -> None:
         if paths:
             noun = "folder" if len(paths) == 1 else "folders"
             missing = f"{bind.service.name} does not get the empty {noun} {printable(brief(', '.join(paths), 200))}"
-            self._reader.note(part, f"{missing}; mount each one that its program does not make itself")
+            self._reader.note(bind.part, f"{missing}; mount each one that its program does not make itself")

@@ -7,7 +7,6 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
-from ....common.amounts import bytes_in
 from ....errors import InputError
 from ....rules import find_mountpoint
 from ....rules.hosting._data_layout import has_database_name, is_within
@@ -17,18 +16,19 @@ from .._image_keys import advise_on_code, is_built_code, is_built_in, require_co
 from .._project import Service
 from .._reader import Reader
 from .._tree import Part
-from ._copies import CannotCopy, Copies, is_external, read_mode
+from ._bind import Bind
+from ._copies import CannotCopy, Copies, is_external
 from ._empty_folders import EmptyFolders
-from ._filled import Bind, FilledVolumes
+from ._filled import FilledVolumes, is_private_and_empty
+from ._ignored_files import IgnoredFiles
 from ._names import CLOCK_PATH, SYSTEM_PATH, is_data, is_file_name, is_only_read, may_be_folder
 from ._private_files import report_private_files
 from ._resolv_conf import read_dns
 from ._shares import Shares, advise_sharing
+from ._syntax import WINDOWS_PATH, check_modes, read_long, read_short, read_tmpfs_options
+from ._uploads import Demand, Uploads
 from ._volumes import Volumes
 
-_SHORT = re.compile(r"(?:((?:[A-Za-z]:(?=[\\/].*:/))?[^:]*):)?([^:]*)(?::([\w, ]*))?", re.DOTALL)
-_WINDOWS = re.compile(r"[A-Za-z]:[\\/]|\.{1,2}\\")
-_MODE = re.compile("|ro|rw|z|Z|nocopy|cached|delegated|consistent|r?(?:shared|slave|private)")
 _DEPENDENCIES = ("node_modules", ".venv", "venv", "vendor", ".next", ".nuxt", "__pycache__")
 """Files for development mount volumes at these folders of the code. After an update, they would have old content."""
 
@@ -39,6 +39,7 @@ class _Mount(NamedTuple):
     is_read_only: bool = False
     source: str = ""  # the folder or the volume, as it is written
     is_volume: bool = False
+    size: int | None = None  # the bytes of a config or a secret
 
 
 class Mounts:
@@ -60,12 +61,31 @@ class Mounts:
         self._mounts = {name: self._list_mounts(service) for name, service in reader.project.services.items()}
         self._data_folders: set[str] = set()  # those of the project that move in
         self._data_files: set[str] = set()
-        self._filled = FilledVolumes(reader, self._volumes, self._copies)
         self._empty_folders = EmptyFolders(reader)
+        binds = list[Bind]()
         for service in reader.project.services.values():
+            service.default_modes.update(reader.deployed.default_modes.get(service.name, ()))
             for target, mount in self._mounts[service.name].items():
-                if mount.source and not mount.is_volume:
-                    self._look_ahead(service, target, mount)
+                if mount.source and not mount.is_volume and self._look_ahead(service, target, mount):
+                    binds.append(self._describe_bind(service, target))
+        self._ignored = IgnoredFiles(reader, self._volumes, binds, self._skipped.keys())
+        self._uploads = Uploads(reader, self._copies, self._ignored)
+        self._filled = FilledVolumes(reader, self._volumes, self._copies, self._uploads)
+        self._choose_ways(binds)
+
+    def _choose_ways(self, binds: Sequence[Bind]) -> None:
+        """Decide which files are sent, which of them are uploaded, and which go into volumes."""
+        if not self._is_moving_in:
+            self._sources.update(self._ignored.screen())
+        sealed = [
+            Demand(name, [target], mount.size)
+            for name, mounts in self._mounts.items()
+            for target, mount in mounts.items()
+            if mount.size is not None
+        ]
+        self._uploads.choose([bind for bind in binds if self._filled.can_upload(bind)], self._volumes, sealed)
+        for bind in binds:
+            self._filled.look_at(bind)
 
     def _list_mounts(self, service: Service) -> dict[str, _Mount]:
         """Return the mounts of a service by their paths. As in Docker, a later one replaces one at its path."""
@@ -76,8 +96,8 @@ class Mounts:
             mounts[target] = mount
         return mounts
 
-    def _look_ahead(self, service: Service, target: str, mount: _Mount) -> None:
-        """Record what a mounted folder means for the other services that mount it."""
+    def _look_ahead(self, service: Service, target: str, mount: _Mount) -> bool:
+        """Record what a mounted folder means for the other services that mount it. Return whether it may send files."""
         name, written = self._locate(mount.source)
         self._empty_folders.look_at(name)
         typed = mount.part.get("source") if isinstance(mount.part.content, dict) else mount.part
@@ -86,18 +106,21 @@ class Mounts:
             with self._reader.at(mount.part):
                 self._shares.look_at(service, target, written, has_variable=has_variable)
         if self._shares.has(service, target):
-            return
+            return False
         is_fixed = name is not None and not mount.source.startswith("/") and not has_variable
         self._volumes.keep(service, target, written, is_fixed=is_fixed)
         if not mount.is_read_only and self._can_move_in(service, mount.source, target):
             self._data_folders.add(written)
         elif self._is_data_file(service, target, mount):
             self._data_files.add(written)
-        elif _normalize(mount.source) not in self._skipped:
-            self._filled.look_at(self._describe_bind(service, target, mount.source), is_read_only=mount.is_read_only)
+        else:
+            return _normalize(mount.source) not in self._skipped
+        return False
 
-    def _describe_bind(self, service: Service, target: str, source: str) -> Bind:
-        return Bind(service, target, *self._locate(source), self._list_sent(service, target))
+    def _describe_bind(self, service: Service, target: str) -> Bind:
+        mount = self._mounts[service.name][target]
+        sent = self._list_sent(service, target)
+        return Bind(service, mount.part, target, *self._locate(mount.source), sent, mount.is_read_only)
 
     def _is_data_file(self, service: Service, target: str, mount: _Mount) -> bool:
         """Return whether a mounted file gets a volume. Only Docker can fill that, so otherwise it has to be new."""
@@ -110,7 +133,8 @@ class Mounts:
             return False
         with suppress(InputError):
             if name and self._reader.folder.kind(name) == "file":
-                return self._is_moving_in or not self._reader.folder.read(name, 0).content
+                is_sent = is_private_and_empty(self._reader, self._describe_bind(service, target))
+                return self._is_moving_in or not (is_sent or self._reader.folder.describe(name).size)
             return self._is_moving_in or has_database_name(written)
         return self._is_moving_in
 
@@ -142,15 +166,15 @@ class Mounts:
                     left_out.add(target)
                     self._note_code(service, target, mount)
                 elif mount.source and not mount.is_volume:
-                    self._report_private_files(service, target, mount)
+                    self._report_private_files(service, target)
         read_dns(self._reader, service, self._mounts[service.name].keys() - left_out)
 
-    def _report_private_files(self, service: Service, target: str, mount: _Mount) -> None:
-        bind = self._describe_bind(service, target, mount.source)
-        if bind.name and (bind.sent or target in service.copies or target in service.filled):
+    def _report_private_files(self, service: Service, target: str) -> None:
+        bind = self._describe_bind(service, target)
+        if bind.name and (bind.sent or target in service.copies or self._filled.has(bind)):
             named = {_normalize(other.source) for other in self._mounts[service.name].values()}
             with suppress(InputError):  # the folder is too large, and the service gets none of it
-                self._sources.update(report_private_files(self._reader, bind, mount.part, {*named, *self._skipped}))
+                self._sources.update(report_private_files(self._reader, bind, {*named, *self._skipped}))
 
     def _add(self, service: Service, target: str, mount: _Mount) -> bool:
         """Add a mount. Return False if it cannot be copied, but is code that the built image has."""
@@ -164,8 +188,6 @@ class Mounts:
             can_be_filled = is_file and self._is_moving_in and not is_built_code(self._reader, service, written, target)
             if not (can_be_filled or self._can_move_in(service, mount.source, target)):
                 advice = "" if service.build else self._advise_on_data(name or "", is_read_only=mount.is_read_only)
-                if not mount.is_read_only:
-                    advice += self._filled.advise_on_database(self._describe_bind(service, target, mount.source))
                 require_code_in_image(self._reader, service, written, target, f"{error}{advice}")
                 return False
             self._volumes.add_folder(service, mount.part, written, target, is_file=is_file)
@@ -191,13 +213,19 @@ class Mounts:
         if mount.is_volume:
             parent, name = posixpath.split(target)
             written = mount.source or f"{service.name}:{target}"
-            has_code = parent in left_out or (service.build and not mount.source)
+            has_code = parent in left_out or (
+                service.build and not mount.source and not self._is_uploaded(service, parent)
+            )
             return bool(has_code) and name in _DEPENDENCIES and not self._volumes.exists(written)
         if not mount.source or self._shares.has(service, target):
             return False
         _, written = self._locate(mount.source)
         is_code = is_built_in(self._reader, service, written, target)
         return is_code and not self._is_volume_already(service, written, target)
+
+    def _is_uploaded(self, service: Service, target: str) -> bool:
+        """Return whether uploaded files hide those of the image at a path."""
+        return target in self._mounts[service.name] and self._uploads.has(self._describe_bind(service, target))
 
     def finish(self) -> None:
         """Add the volumes that lie in others, and note those that nothing mounts."""
@@ -206,6 +234,7 @@ class Mounts:
                 self._reader.note(part, "is ignored: no service mounts it")
         self._shares.note_unused()
         self._volumes.finish()
+        self._uploads.finish()
         with self._reader.at(declared := self._reader.top.get("volumes")):
             for name, part in declared.fields().items():
                 if not (self._volumes.has(name) or name in self._bound_volumes or name.startswith("x-")):
@@ -236,10 +265,13 @@ class Mounts:
             name = self._text(part.get("source") if is_long else part)
             folder = "/run/secrets" if key == "secrets" else "/"
             target = posixpath.join(folder, self._text(part.get("target")) or name)
-            return target, _Mount(part, partial(self._copies.add_config, service, part, key, name))
-        kind, source, target, is_read_only = self._long(part) if is_long else self._short(part)
+            add = partial(self._copies.add_config, service, part, key, name)
+            return target, _Mount(part, add, size=self._copies.measure_config(key, name))
+        kind, source, target, is_read_only = (
+            read_long(self._reader, part) if is_long else read_short(self._reader, part)
+        )
         if kind == "tmpfs":
-            options_of_tmpfs = self._tmpfs_options(part.get("tmpfs"))
+            options_of_tmpfs = read_tmpfs_options(self._reader, part.get("tmpfs"))
             if is_read_only:
                 options_of_tmpfs.append("ro")
             return target, _Mount(part, partial(self._tmpfs, service, options_of_tmpfs))
@@ -275,47 +307,6 @@ class Mounts:
         self._bound_volumes.add(name)
         return given["device"], options
 
-    def _short(self, part: Part) -> tuple[str, str, str, bool]:
-        """Split a mount in the short syntax. Interpolate first, since defaults contain colons, too."""
-        found = _SHORT.fullmatch(self._text(part))
-        if not found:
-            raise part.error("is not SOURCE:PATH or SOURCE:PATH:ro, as in data:/var/lib/data")
-        source, target, options = found.groups()
-        if source == "":
-            raise part.error("has nothing before its colon; is a variable not set?")
-        if source and source.startswith("/") and target in ("ro", "rw"):
-            target = source
-            source = None
-        flags = (options or "").split(",")
-        self._note_propagation(part, flags)
-        is_folder = bool(source and (source.startswith((".", "/", "~")) or _WINDOWS.match(source)))
-        return "bind" if is_folder else "volume", source or "", target, "ro" in flags
-
-    def _note_propagation(self, part: Part, flags: Sequence[str]) -> None:
-        if {"slave", "rslave", "shared", "rshared"}.intersection(flags):
-            self._reader.note(part, "has no propagation: if you mount a disk there later, restart the service")
-
-    def _long(self, part: Part) -> tuple[str, str, str, bool]:
-        fields = part.fields()
-        if len(fields) == 1 and not fields.keys() & {*keys.MOUNT.taken}:
-            raise part.error("has a space after its colon; write SOURCE:PATH")
-        self._reader.table(part, keys.MOUNT)
-        self._reader.table(part.get("volume"), keys.MOUNT_VOLUME)
-        kind, source, target = (self._text(part.get(key)) for key in ("type", "source", "target"))
-        if kind not in ("volume", "bind", "tmpfs"):
-            raise part.get("type").error("must be volume, bind or tmpfs")
-        if kind == "bind" and not source:
-            raise part.get("source").error("is empty; is a variable not set?")
-        self._note_propagation(part, [self._text(part.get("bind").get("propagation"))])
-        return kind, source, target, self._reader.truth(part.get("read_only"))
-
-    def _tmpfs_options(self, part: Part) -> list[str]:
-        self._reader.table(part, keys.MOUNT_TMPFS)
-        size = self._text(part.get("size"))
-        mode = self._text(part.get("mode"))
-        amount = int(size) if re.fullmatch("[0-9]{1,15}", size) else bytes_in(size or "0")
-        return [f"size={amount}" if amount else "", f"mode={read_mode(mode):03o}" if mode else ""]
-
     def _tmpfs(self, service: Service, options: list[str], target: str) -> None:
         listed = ",".join(filter(None, map(str.strip, options)))
         service.settings.setdefault("tmpfs", []).append(f"{target}:{listed}" if listed else target)
@@ -339,7 +330,7 @@ class Mounts:
 
     def _locate(self, source: str) -> tuple[str | None, str]:
         """Return the name of a path in the project's folder, or None if it is outside, and its usual spelling."""
-        if _WINDOWS.match(source):
+        if WINDOWS_PATH.match(source):
             source = re.sub("^([A-Za-z]):", r"/\1", source.replace("\\", "/"))
         name = self._reader.folder.inside(source)
         if name is None:
@@ -347,28 +338,40 @@ class Mounts:
         return name, name if name == "." else f"./{name}"
 
     def _bind(self, service: Service, part: Part, source: str, target: str) -> None:
-        name, written = self._locate(source)
+        _, written = self._locate(source)
         if CLOCK_PATH.fullmatch(written):
             self._reader.note(part, "is ignored: containers have UTC; set the variable TZ for another zone")
         elif self._shares.has(service, target):
-            self._check_modes(part)
+            check_modes(self._reader, part)
             self._shares.add(service, part, target)
         elif SYSTEM_PATH.fullmatch(written):
             raise part.error(f"{brief(written)}: {keys.SHARED}")
-        elif self._filled.has(bind := self._describe_bind(service, target, source)):
-            self._filled.add(bind, part, is_file=self._is_file(source, target))
-            self._empty_folders.add(bind, part, self._mounts[service.name])
-        elif self._filled.is_withheld(bind) or self._is_volume_already(service, written, target):
+        else:
+            self._add_local(self._describe_bind(service, target), source)
+
+    def _add_local(self, bind: Bind, source: str) -> None:
+        """Add the mount of a file or a folder that is not shared."""
+        service, part, target, name, written, sent, _ = bind
+        mounts = self._mounts[service.name]
+        kind = bind.find_kind(self._reader.folder)
+        if self._filled.has(bind):
+            self._filled.add(bind, is_file=self._is_file(source, target))
+            if not self._uploads.has(bind):
+                self._keep_ignored(bind)
+                self._empty_folders.add(bind, mounts)
+        elif self._is_volume_already(service, written, target):
             self._volumes.add_folder(service, part, written, target, is_file=self._is_file(source, target))
             self._note_volume(service, part, source, target)
-        elif self._is_copy_already(service, target) and (not name or self._reader.folder.kind(name) == "missing"):
-            self._copies.add_missing(service, part, written, target)
+        elif sent and (not name or self._reader.folder.kind(name) == "missing"):
+            if self._copies.keep_missing(bind, sent, written, target):
+                self._reader.note(part, f"this computer lacks {brief(written)}, so the app keeps its files")
+            service.copies[target] = written
             service.code_folders += {target}.intersection(self._reader.deployed.code_folders.get(service.name, ()))
-        elif name and (paths := self._copies.add_mounted(service, part, name, target)):
+        elif name and (paths := [*self._copies.add_mounted(bind), *self._keep_ignored(bind)]):
             service.copies[target] = written
             self._note_copy(service, part, name, target, is_folder=paths != [""])
-            self._empty_folders.note_missing(bind, part, self._mounts[service.name])
-        elif is_file_name(source, target) and not (name and self._reader.folder.kind(name) == "folder"):
+            self._empty_folders.note_missing(bind, mounts)
+        elif is_file_name(source, target) and kind != "folder":
             self._copies.add_missing(service, part, written, target)
         else:
             self._volumes.add_folder(service, part, written, target)
@@ -376,7 +379,17 @@ class Mounts:
             if not name:
                 note += advise_on_code(service, written) or advise_sharing(self._reader, written, "the real folder")
             self._note_empty(part, note)
-            self._empty_folders.note_missing(bind, part, self._mounts[service.name])
+            self._empty_folders.note_missing(bind, mounts)
+
+    def _keep_ignored(self, bind: Bind) -> list[str]:
+        """Send the files once more that git has not brought to this computer, and return their names."""
+        if bind.find_kind(self._reader.folder) != "folder":
+            return []
+        gone = {bind.find_name(path): path for path in bind.sent if path not in bind.service.files}
+        names = self._ignored.select_kept(bind, gone)
+        for name in names:
+            self._copies.keep_missing(bind, [gone[name]], f"./{name}", gone[name])
+        return names
 
     def _note_copy(self, service: Service, part: Part, name: str, target: str, *, is_folder: bool) -> None:
         """Note a copy that may get data. Such a folder is code, and later revisions guard what is written there."""
@@ -388,30 +401,20 @@ class Mounts:
             note = f"{brief(service.copies[target])} is copied, and is not a volume: for data, use a named volume"
             self._reader.note(part, note + self._advise_on_data(name))
 
-    def _check_modes(self, part: Part) -> None:
-        """Refuse a share with a mode that Compose does not have. A misspelled ``ro`` would leave it writable."""
-        found = None if isinstance(part.content, dict) else _SHORT.fullmatch(self._text(part))
-        if found and found[3]:
-            for mode in found[3].split(","):
-                if not _MODE.fullmatch(mode):
-                    raise part.error(f'has the unknown mode "{brief(mode, 40)}"; write ro or rw')
-
     def _note_volume(self, service: Service, part: Part, source: str, target: str) -> None:
-        """Note a volume that gets no files, unless it runs already and its folder has none."""
+        """Note a volume that gets no files, unless it runs already. A single file does not get an edit."""
         name, written = self._locate(source)
         volume = service.volumes[target]
         stays = volume in self._reader.deployed.volumes and volume == self._volumes.name_after(written)
-        if not (stays and name) or any(self._reader.folder.sample_files(name)):
+        if not (stays and name) or (self._is_file(source, target) and self._copies.read_head(name, 1)):
             self._note_empty(part, self._describe_volume(service, written, target))
 
     def _describe_volume(self, service: Service, written: str, target: str) -> str:
         name = service.volumes[target]
         if name not in self._reader.deployed.volumes and written in self._data_files:
             return f"{brief(written)} becomes the volume {name}, with an empty file"
-        if self._filled.is_withheld(self._describe_bind(service, target, written)):
-            return f"{brief(written)} becomes the volume {name}; like the folder around it, it gets none of your files"
         if name == self._volumes.name_after(written):
-            return f"{brief(written)} stays the volume {name}; nothing is copied"
+            return f"{brief(written)} stays the volume {name}; nothing is copied, except by cp"
         return f"{brief(target)} keeps its volume {name}; for an empty one, mount a named volume there"
 
     def _advise_on_data(self, name: str, *, is_read_only: bool = False) -> str:

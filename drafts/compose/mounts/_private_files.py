@@ -5,16 +5,15 @@ from collections.abc import Collection
 from ....schema import brief
 from .._folder import joined
 from .._reader import Reader
-from .._tree import Part
-from ._filled import Bind
+from ._bind import Bind
 
 
-def report_private_files(reader: Reader, bind: Bind, part: Part, decided: Collection[str]) -> list[str]:
+def report_private_files(reader: Reader, bind: Bind, decided: Collection[str]) -> list[str]:
     """Return their names, and note those that are not ``decided`` yet.
 
     A running service that has one may read it, so that is an objection.
     """
-    paths = {joined(bind.name or "", path): path for path in reader.folder.private_below(bind.name or "")}
+    paths = {joined(bind.name or "", path): path for path in reader.folder.list_below(bind.name or "").private}
     for name, path in paths.items():
         target = joined(bind.target, path)
         if name in decided:
@@ -22,7 +21,7 @@ def report_private_files(reader: Reader, bind: Bind, part: Part, decided: Collec
         mount = f"if the program reads it, mount it by its name, as {brief(f'./{name}:{target}:ro', 200)}"
         if any(f"{sent}/".startswith(f"{target}/") for sent in bind.sent):
             skip = f"otherwise add x-workloadmanager: {{skip_mounts: [./{brief(name, 200)}]}}"
-            reader.project.objections.append(part.problem(f"its node has got {brief(name, 200)}; {mount}; {skip}"))
+            reader.project.objections.append(bind.part.problem(f"its node has got {brief(name, 200)}; {mount}; {skip}"))
         else:
-            reader.note(part, f"{brief(name, 200)} stays on this computer; {mount}")
+            reader.note(bind.part, f"{brief(name, 200)} stays on this computer; {mount}")
     return list(paths)

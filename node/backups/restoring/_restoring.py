@@ -10,6 +10,7 @@ from ....rules import GOOD_TAG, SOURCE_PREFIX, VOLUMES_FOLDER, Restore
 from ...system._disks import find_pool, is_pooled, measure_disk
 from ...system._loop_disks import measure_fill
 from ...system._pool import MAKE_ROOM, count_usage
+from ...uploads._folders import name_index
 from ...uploads._store import name_manifest
 from .._app import App
 from .._failures import Interrupted, ResticError, describe_error
@@ -133,14 +134,15 @@ class Restoring:
             return True
         path = f"{VOLUMES_FOLDER}/{folder}"
         is_half_written = app.state.overwrite and folder in app.state.overwrite.volumes
-        lacking = [digest for digest in app.revision.uploads if is_half_written or not code.store.has_intact(digest)]
+        lacking = [digest for digest in app.revision.uploads if is_half_written or not code.has_intact(digest)]
         if not lacking:
             return False
         saved = {entry.path for entry in list_entries(source, snapshot, path)}
-        unsaved = {digest for digest in lacking if f"{path}/{name_manifest(digest)}" not in saved}
+        names = {entry.removeprefix(f"{path}/") for entry in saved}
+        unsaved = {digest for digest in lacking if names.isdisjoint((name_manifest(digest), name_index(digest)))}
         if unsaved.intersection(app.awaited_uploads.copy().values()) and not (app.state.is_new or app.state.overwrite):
             advice = "roll back or deploy with up, and then restore with --data-only"
-            raise RuntimeError(f"snapshot {snapshot[:8]} lacks an uploaded image that the app needs; {advice}")
+            raise RuntimeError(f"snapshot {snapshot[:8]} lacks an upload that the app needs; {advice}")
         return len(unsaved) < len(lacking)
 
     def _save_present(self) -> str:

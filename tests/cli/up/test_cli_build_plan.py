@@ -78,6 +78,8 @@ def test_a_key_in_a_copied_folder_reaches_the_node_only_if_it_is_mounted_by_name
     shop.up()
     assert set(shop.options("web").files) == {"/srv/index.html"}
     shop.edit("]", ", './site/mine:/srv/mine']")
+    assert "its farmer has to upgrade it" in shop.up(status=1).err  # only a later node gives it an owner
+    shop.offer("options", "change", "mounts", "grace", "sync")
     shop.up()
     assert set(shop.options("web").files) == {"/srv/index.html", "/srv/mine"}
 

@@ -1,5 +1,6 @@
 """A writable folder with her files becomes a volume, unless that is more than her `up` has asked for."""
 
+import re
 import shutil
 
 import pytest
@@ -20,7 +21,7 @@ DATABASE = b"SQLite format 3\0" + bytes(100)
 @pytest.fixture
 def shop(keys, cli, monkeypatch):
     with shop_in(keys.parent, cli, monkeypatch) as made:
-        made.offer(*EARLIER, "filled")
+        made.offer(*EARLIER, "filled", "sync")
         (made.folder / "data").mkdir()
         made.write("first", "data/settings.js")
         made.write(service_with("volumes: ['./data:/data']"))
@@ -32,7 +33,7 @@ def run_with_copies(shop):
     shop.offer(*EARLIER)
     with ordering_copies():
         printed = shop.up().out
-    shop.offer(*EARLIER, "filled")
+    shop.offer(*EARLIER, "filled", "sync")
     return printed
 
 
@@ -43,7 +44,7 @@ def rent_with_copies(shop):
         shop.up(status=3)
     shop.run("reservation sign farmer 1 --key farmer")
     shop.up()
-    shop.offer(*EARLIER, "filled")
+    shop.offer(*EARLIER, "filled", "sync")
 
 
 def make_planner(shop):
@@ -82,7 +83,7 @@ def test_the_empty_folders_beside_her_files_go_to_the_volume_and_a_new_one_is_a_
     assert "Nothing differs" in shop.up().out
 
     make_folders(shop, "data/plugins")
-    assert "If web has changed" not in shop.up().out
+    shop.up()
     assert "/data/plugins/" in shop.options("web").filled["/data"]
 
 
@@ -123,15 +124,6 @@ def test_empty_folders_that_a_reservation_cannot_carry_are_named_and_do_not_stop
     assert len(shop.options("web").filled["/data"]) == 1 + 128
 
 
-def test_the_refusal_of_a_folder_with_a_large_database_names_that_and_a_way_that_works(shop):
-    (shop.folder / "data/app.db").write_bytes(DATABASE + bytes(200_000))
-    steps = "put an empty file in place of ./data/app.db, run up --no-start, cp the database to web:/data/app.db, and"
-    assert steps in " ".join(shop.up(status=1).err.split())
-    shop.write("", "data/app.db")
-    shop.up("--no-start")
-    assert list_placed(shop)["/data"]["/data/app.db"] == b""
-
-
 def test_a_folder_with_files_is_a_volume_that_gets_each_edit(shop):
     assert "./data becomes the volume data.folder" in shop.up().out
     assert list_placed(shop) == {"/data": {"/data/settings.js": b"first"}}
@@ -146,12 +138,16 @@ def test_a_folder_with_files_is_a_volume_that_gets_each_edit(shop):
     assert (list_placed(shop), name_volumes(shop)) == ({"/data": {}}, {"/data": "data.folder"})
 
 
-def test_a_folder_that_began_empty_gets_no_files_later(shop):
+def test_a_folder_that_may_have_data_gets_files_for_the_first_time_only_by_the_flag_of_its_note(shop):
     (shop.folder / "data/settings.js").unlink()
     shop.up()
     shop.write("for tests", "data/flows.json")
-    assert "Nothing differs" in shop.up().out
+    printed = " ".join(shop.up().out.split())
+    assert "Nothing differs" in printed
     assert shop.options("web").files == {}
+    shop.up(re.search("; (--delete-data .*?) sends it", printed)[1])
+    assert list_placed(shop) == {"/data": {"/data/flows.json": b"for tests"}}
+    assert "Nothing differs" in shop.up().out
 
 
 @pytest.mark.parametrize(
@@ -162,7 +158,7 @@ def test_a_folder_that_began_empty_gets_no_files_later(shop):
     ],
     ids=["in the same service", "in another service"],
 )
-def test_a_folder_that_began_empty_gets_no_files_through_a_new_mount_of_one_inside_it(shop, change):
+def test_a_folder_that_may_have_data_gets_no_files_through_a_new_mount_of_one_inside_it(shop, change):
     (shop.folder / "data/settings.js").unlink()
     shop.up()
     (shop.folder / "data/conf").mkdir()
@@ -172,8 +168,7 @@ def test_a_folder_that_began_empty_gets_no_files_through_a_new_mount_of_one_insi
     assert shop.options("web").files == {}
     assert name_volumes(shop) == {"/data": "data.folder", "/data/conf": "data.conf.folder"}
     assert "The data of web in /data/conf is copied from the volume data.folder" in printed
-    assert "like the folder around it, it gets none of your files" in printed
-    assert "workloadmanager cp ./data/conf/app.ini" in printed
+    assert "./data stays on this computer" in printed
     assert "Nothing differs" in shop.up().out
 
 
@@ -205,7 +200,7 @@ def test_a_read_only_mount_is_a_copy_unless_another_service_writes_its_folder(sh
     assert [*shop.options("reader").copies, *shop.options("web").copies] == ["/conf/app.ini", "/data/app.ini"]
 
 
-def test_the_files_of_an_inner_folder_go_to_its_own_volume_unless_that_began_empty(shop):
+def test_the_files_of_an_inner_folder_go_to_its_own_volume_unless_that_may_have_data(shop):
     (shop.folder / "data/conf").mkdir()
     (shop.folder / "data/rows").mkdir()
     shop.write("on", "data/conf/app.ini")
@@ -251,12 +246,19 @@ def test_a_new_service_that_mounts_one_database_of_a_folder_does_not_hide_the_li
     assert name_volumes(shop, "site") == {"/data": "data.folder"}
 
 
-def test_a_folder_that_has_grown_too_large_is_not_advised_to_get_another_volume(shop):
+def test_a_folder_that_has_to_be_uploaded_is_refused_before_she_signs_if_no_way_leads_to_its_node(shop):
     shop.up()
     (shop.folder / "data/dump").write_bytes(bytes(500_000))
-    refusal = " ".join(shop.up(status=1).err.split())
-    assert "leave only the files that it should get from you" in refusal
-    assert "use a volume" not in refusal
+    assert "cannot be reached for the upload" in shop.up(status=1).err
+    assert shop.status().revision == 1
+
+
+def test_no_file_of_a_folder_keeps_another_command_from_its_app(shop):
+    shop.up()
+    (shop.folder / "data/gone").symlink_to("nothing")
+    assert "link to nothing" in shop.up(status=1).err
+    assert "running" in shop.run("ps --key alice").out
+    shop.run("stop web --yes --key alice")
 
 
 def test_a_volume_that_only_binds_a_folder_is_that_folder(shop):
@@ -362,11 +364,3 @@ def test_after_a_rollback_ps_says_that_the_earlier_file_of_the_app_is_used(shop)
     shop.reports["web"] = {"conflicts": [["/data/settings.js", "rollback", aside]]}
     printed = " ".join(shop.up().out.split())
     assert f"has its own earlier /data/settings.js back; the later one is set aside as {aside}" in printed
-
-
-def test_the_plan_says_that_her_edit_replaces_what_the_app_has_written(shop):
-    warning = "If web has changed /data/settings.js too, yours replaces that version, which is set aside."
-    shop.up()
-    assert "If web has changed" not in shop.up("--memory web=2GiB").out
-    shop.write("second", "data/settings.js")
-    assert warning in shop.up("--dry-run --json").document["remarks"]

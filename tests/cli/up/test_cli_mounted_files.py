@@ -72,16 +72,6 @@ def test_the_alarm_of_a_node_that_does_not_look_into_the_folder_leaves_out_the_m
     assert "web in /db (apart from app.db) is on no volume" in " ".join(list_remarks(shop, "--image web=notes:2"))
 
 
-def test_the_refusal_of_a_large_database_names_a_way_that_works(shop):
-    (shop.folder / "app.db").write_bytes(DATABASE + bytes(200_000))
-    refusal = " ".join(shop.up(status=1).err.split())
-    steps = "put an empty file in its place, run up --no-start, cp the database to web:/db/app.db, and start"
-    assert f"move the database away, {steps}" in refusal
-    shop.write("", "app.db")
-    shop.up("--no-start")
-    assert shop.options("web").single_files == ("/db/app.db",)
-
-
 def test_a_change_of_the_local_database_alone_is_no_revision(shop):
     shop.up()
     (shop.folder / "app.db").write_bytes(DATABASE + b"edited")

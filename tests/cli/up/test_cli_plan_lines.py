@@ -66,7 +66,7 @@ def test_a_folder_that_is_a_volume_gets_a_note_again_only_if_it_has_files_that_a
     assert "nothing is copied" in shop.up().out
     assert "nothing is copied" not in shop.up().out
     shop.write("rows", "data/local.db")
-    assert "nothing is copied" in shop.up().out
+    assert "./data stays on this computer" in shop.up().out
 
 
 def test_down_says_first_that_the_data_has_no_other_copy(shop):

@@ -7,13 +7,12 @@ from ..apps import ordering_copies, shop_in
 
 EARLIER = ("options", "change", "stop", "mounts", "hostname", "grace", "single_files")
 """The features of a node of 0.21.0."""
-REPLACES = "If web has changed {} too, yours replaces that version, which is set aside."
 
 
 @pytest.fixture
 def shop(keys, cli, monkeypatch):
     with shop_in(keys.parent, cli, monkeypatch) as made:
-        made.offer(*EARLIER, "filled")
+        made.offer(*EARLIER, "filled", "sync")
         (made.folder / "config").mkdir()
         made.write("first", "config/acl")
         made.write(service_with("volumes: ['./config:/config']"))
@@ -25,41 +24,66 @@ def plan(shop, command="up"):
     return " ".join(shop.run(f"{command} --dry-run --json --key alice").document["remarks"])
 
 
-def test_the_plan_says_that_a_new_file_replaces_one_that_the_app_has_made(shop):
+def read_check(shop):
+    """The revision at which the node has to compare her files, and where these may replace those of the app."""
+    return shop.options("web").files_revision, shop.options("web").overwrites
+
+
+def test_a_node_compares_new_files_once_and_her_consent_lasts_until_they_change(shop):
     shop.up()
-    shop.write("alice", "config/pwfile")
-    assert REPLACES.format("/config/pwfile") in plan(shop)
+    assert read_check(shop) == (0, ())
+    shop.write("second", "config/acl")
+    consent = "--delete-data web:/config/acl"
+    assert "Your files replace what web has written to /config/acl." in plan(shop, f"up {consent}")
+    shop.up(f"--no-start {consent}")
+    shop.run("start --yes --key alice")
+    shop.up("--memory web=2GiB")
+    assert read_check(shop) == (2, ("/config/acl",))
+    assert "Nothing differs" in shop.up("--delete-data web:/config").out
+
+    shop.write("third", "config/acl")
+    shop.up()
+    assert read_check(shop) == (5, ())
 
 
-def test_the_plan_says_that_an_edit_replaces_what_the_app_wrote_before_its_folder_became_a_volume(shop):
+def test_files_are_new_again_after_their_update_has_failed(shop):
+    shop.up()
+    shop.write("second", "config/acl")
+    shop.up("--image web=broken --delete-data web:/config/acl", status=1)
+    shop.up()
+    assert read_check(shop) == (3, ())
+
+
+def test_her_consent_counts_for_each_service_that_mounts_the_folder(shop):
+    shop.write(service_with("volumes: ['./config:/config']") + "  other: {image: nginx, volumes: ['./config:/c:ro']}\n")
+    shop.up()
+    shop.write("second", "config/acl")
+    shop.up("--delete-data shop/other:/c/acl")
+    assert (shop.options("web").overwrites, shop.options("other").overwrites) == (("/config/acl",), ("/c/acl",))
+
+
+def test_a_folder_that_becomes_a_volume_is_compared_only_if_she_has_edited_it(shop):
     with ordering_copies():
         shop.up()
-    assert "If web has changed" not in plan(shop)
+    assert "files_revision" not in shop.up("--dry-run --json").out
     shop.write("second", "config/acl")
-    assert REPLACES.format("/config/acl") in plan(shop)
-
-
-def test_the_plan_says_again_that_an_edit_replaces_a_file_after_its_update_has_failed(shop):
     shop.up()
-    shop.write("second", "config/acl")
-    shop.up("--image web=broken", status=1)
-    assert REPLACES.format("/config/acl") in plan(shop)
+    assert read_check(shop) == (2, ())
 
 
-def test_the_plan_says_that_an_edit_replaces_what_the_app_wrote_before_its_volume_became_read_only(shop):
+def test_a_node_that_would_replace_the_files_of_an_app_gets_no_edit(shop):
+    shop.offer(*EARLIER, "filled")
     shop.up()
-    shop.edit("./config:/config", "./config:/config:ro")
+    shop.up("--memory web=2GiB")
     shop.write("second", "config/acl")
-    assert REPLACES.format("/config/acl") in plan(shop)
+    assert "its farmer has to upgrade it" in shop.up(status=1).err
 
 
-@pytest.mark.parametrize("mounts", ["", "volumes: ['./config:/config:ro']"], ids=["no mount", "read-only"])
-def test_files_replace_nothing_in_a_folder_to_which_the_app_could_not_write(shop, mounts):
-    shop.write(service_with(mounts))
+def test_the_plan_names_her_files_that_it_deletes(shop):
+    shop.write("alice", "config/pwfile")
     shop.up()
-    shop.write(service_with("volumes: ['./config:/config']"))
-    shop.write("second", "config/acl")
-    assert "If web has changed" not in plan(shop)
+    (shop.folder / "config/pwfile").unlink()
+    assert "This deletes your files in web: /config/pwfile." in plan(shop)
 
 
 def test_the_plan_of_a_rollback_names_her_files_that_go_back(shop):

@@ -1,6 +1,5 @@
 """`up` and `down` act on the app that was meant, and a mount stays what it has become."""
 
-import os
 import shutil
 
 import pytest
@@ -69,14 +68,14 @@ def test_the_project_name_of_the_shell_means_another_app_and_the_flag_wins_over_
     assert shop.run("down -v --yes --key alice --json").document["reservation_id"] == 2
 
 
-def test_a_folder_that_became_a_volume_stays_one_whatever_appears_in_it(shop):
+def test_a_folder_that_became_a_volume_gets_nothing_while_its_node_does_not_tell_what_it_has(shop):
     shop.write(compose("app: {image: notes, volumes: ['./data:/data']}"))
     assert "./data becomes the volume data.folder" in shop.up().out
     (shop.folder / "data").mkdir()
     for name, text in (("README.md", "The rows are here."), ("local.db", "x" * 200_000)):
         shop.write(text, f"data/{name}")
         out = shop.up().out
-        assert "./data stays the volume data.folder" in out
+        assert "./data stays on this computer" in out
         assert "Nothing differs" in out
     shop.run("down -v --delete-data all --yes --key alice")
 
@@ -139,20 +138,6 @@ def test_a_named_volume_takes_the_place_of_a_kept_one_as_the_note_advises(shop):
     assert "for an empty one, mount a named volume there" in shop.up().out
     shop.edit("/srv/new", "rows")
     assert "the volume rows takes its place" in shop.up().out
-
-
-def test_an_edit_in_a_folder_that_is_a_volume_is_named_with_the_command_that_brings_it(shop):
-    shop.write(compose("app: {image: notes, volumes: ['./conf.d:/etc/site', './html:/html:ro']}"))
-    shop.up()
-    for name, text in (("conf.d/my site.conf", "deny"), ("conf.d/db", "\0"), ("conf.d/old", ""), ("html/a.html", "")):
-        (shop.folder / name).parent.mkdir(exist_ok=True)
-        shop.write(text, name)
-    os.utime(shop.folder / "conf.d/old", (0, 0))
-    warnings = sorted(remark for remark in shop.up("--json").document["remarks"] if "has changed" in remark)
-    assert [warning.partition("your edit, ")[2] for warning in warnings] == [
-        "bring it there with: workloadmanager cp './conf.d/my site.conf' 'shop/app:/etc/site/my site.conf'",
-        "take :ro off its mount, run up, and then run: workloadmanager cp ./html/a.html shop/app:/html/a.html",
-    ]
 
 
 @pytest.mark.parametrize(

@@ -245,7 +245,7 @@ def test_a_line_that_is_removed_from_dotenv_stays_in_force_and_up_says_how_to_dr
     assert shop.variables("db") == {"PASSWORD": "false"}
 
 
-def test_files_that_a_computer_lacks_stay_unless_what_is_sealed_with_them_changes(shop):
+def test_files_that_a_computer_lacks_stay_also_if_what_is_sealed_with_them_changes(shop):
     shop.write("A=1\n", "web.env")
     shop.write("key", "tls.key")
     shop.write("one", "site.conf")
@@ -258,9 +258,8 @@ def test_files_that_a_computer_lacks_stay_unless_what_is_sealed_with_them_change
     shop.up()
     assert (shop.variables("web"), shop.options("web").files["/etc/tls.key"].content) == ({"A": "1"}, b"key")
     shop.write("two", "site.conf")
-    assert "./tls.key" in shop.up(status=1).err
-    shop.write("key", "tls.key")
     assert "change container web: files /etc/site.conf\n" in shop.up().out
+    assert shop.options("web").files["/etc/tls.key"].content == b"key"
 
 
 def test_a_login_stays_at_a_computer_that_has_none(shop, monkeypatch):

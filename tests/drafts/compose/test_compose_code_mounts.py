@@ -1,6 +1,6 @@
-"""Mounts of a built service that are too large to copy: the image replaces them, or the refusal says what to do."""
+"""Mounts of a built service that are too large to copy: the image replaces them, or they are uploaded."""
 
-import re
+import json
 
 import pytest
 from support.composing import problems_of
@@ -56,9 +56,9 @@ def test_a_pasted_file_neither_drops_such_a_copy_nor_makes_it_a_volume():
 def test_what_may_be_data_is_left_out_only_at_her_word(file):
     name = file.partition("/")[0]
     web = f"{{build: ., volumes: ['./{name}:/app/{name}']}}"
-    refusal, _, advice = refuse_web(web, CODE | {file: LARGE}).partition("if the image has this code, add ")
-    assert "use a volume" in refusal
-    assert read_web(web, CODE | {file: LARGE}, advice).as_dict()["volumes"] == {}
+    assert list(read_web(web, CODE | {file: LARGE}).uploads) == [f"/app/{name}"]
+    skipped = read_web(web, CODE | {file: LARGE}, f"x-workloadmanager: {{skip_mounts: [./{name}]}}")
+    assert skipped.as_dict()["volumes"] == {}
 
 
 def test_copies_that_the_app_may_have_written_to_are_not_dropped_when_their_folder_grows():
@@ -81,24 +81,21 @@ def test_code_below_a_volume_cannot_come_from_the_image():
         ("./src:/app/src", "COPY . /app\nFROM nginx"),
     ],
 )
-def test_if_the_image_lacks_the_code_the_refusal_has_the_line_for_the_dockerfile(mount, instructions):
+def test_if_the_image_lacks_the_code_it_is_uploaded(mount, instructions):
     web = f"{{build: ., volumes: ['{mount}']}}"
     files = CODE | {"Dockerfile": f"FROM node\n{instructions}\n"}
-    refusal = refuse_web(web, files)
-    assert "skip_mounts" not in refusal
-    files["Dockerfile"] += re.search("`(COPY .*)` to the end of Dockerfile", refusal)[1]
+    assert list(read_web(web, files).uploads) == [mount.partition(":")[2]]
+    files["Dockerfile"] += f"COPY {json.dumps(mount.split(':'))}"
     assert read_web(web, files).code_folders == [mount.partition(":")[2]]
 
 
-def test_code_outside_the_context_needs_a_wider_one():
-    files = {"docker/Dockerfile": "FROM php AS dev\n", "index.php": LARGE}
-    refusal = refuse_web("{build: {context: ./docker, target: dev}, volumes: ['.:/srv']}", files)
-    assert "the stage dev in docker/Dockerfile" in refusal
-    files["docker/Dockerfile"] += re.search("`(.*)`", refusal)[1]
-    keys = ", ".join(re.findall('"(.*?)"', refusal))
-    assert read_web(f"{{build: {{{keys}, target: dev}}, volumes: ['.:/srv']}}", files).code_folders == ["/srv"]
+def test_code_outside_the_context_is_uploaded_and_leaves_the_dependencies_of_the_image_in_sight():
+    files = {"docker/Dockerfile": "FROM php AS dev\n", "index.php": LARGE, "vendor/local.php": ""}
+    web = read_web("{build: {context: ./docker, target: dev}, volumes: ['.:/srv', /srv/vendor]}", files)
+    assert list(web.uploads["/srv"].files) == ["docker/Dockerfile", "index.php"]
+    assert list(web.volumes) == ["/srv", "/srv/vendor"]
 
 
 @pytest.mark.parametrize("pattern", ["src", "src/*", "**/*.js"])
 def test_code_that_the_build_ignores_is_not_in_the_image(pattern):
-    assert "take src out of .dockerignore" in refuse_web(WEB, CODE | {".dockerignore": pattern})
+    assert list(read_web(WEB, CODE | {".dockerignore": pattern}).uploads) == ["/app/src"]

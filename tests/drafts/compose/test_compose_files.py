@@ -69,7 +69,7 @@ def test_local_files_are_copied_as_they_are_and_sealed(folder):
     (folder / "current").symlink_to("conf/sites")
     mounts = f"volumes: ['./conf:/etc/app:ro', './current/a.conf:/a.conf', '{folder}/conf/run.sh:/run.sh:ro']"
     project = project_of(service_with(mounts), folder_at(folder))
-    conf, script = File(b"\xff $HOME\r\n", 0o644), File(b"", 0o755)
+    conf, script = File(b"\xff $HOME\r\n", 0o644), File(b"", 0o700)
     files = {"/a.conf": conf, "/etc/app/run.sh": script, "/etc/app/sites/a.conf": conf, "/run.sh": script}
     assert read_project_spec(project).workloads[0].options.secret == {"files": files}
     assert (project.files, project.notes) == (["current/a.conf", "conf/run.sh", "conf/sites/a.conf"], [])
@@ -132,8 +132,6 @@ def test_a_tmpfs_can_be_written_in_both_ways():
         ("./nginx.conf:/etc/nginx", "put it there"),
         ("./Caddyfile:/c", "put it there"),
         ("./settings:/etc/app.yaml", "put it there"),
-        ("./big:/big", "into the image"),
-        ("./many:/many", "into the image"),
         ("./resolving.conf:/a.conf", "without a resolver"),
         ("./small:/etc/hosts", "provides"),
         ("rows:/data", "add it there"),
@@ -148,8 +146,8 @@ def test_a_tmpfs_can_be_written_in_both_ways():
     ],
 )
 def test_a_mount_that_cannot_work_is_refused_with_a_way_round(mount, way_round):
-    files = {"big": "x" * (2**17 + 1), "small": "x", "resolving.conf": "resolver 127.0.0.11;"}
-    (refusal,) = problems_of(service_with(f"volumes: [{quoted(mount)}]"), files | {f"many/{n}": "" for n in range(129)})
+    files = {"small": "x", "resolving.conf": "resolver 127.0.0.11;"}
+    (refusal,) = problems_of(service_with(f"volumes: [{quoted(mount)}]"), files)
     assert (refusal.line, refusal.path.startswith("services.web.volumes")) == (4, True)
     assert way_round in refusal.message
 
@@ -177,10 +175,10 @@ def test_two_folders_cannot_have_volumes_of_one_name():
     assert problems_of(service_with("volumes: [./a/b:/a, ./a.b/:/b]"))[0].path == "services.web.volumes[1]"
 
 
-def test_the_files_of_all_services_share_the_limit():
+def test_the_files_of_all_services_share_the_room_in_a_signed_text():
     text = service_with("volumes: [./half:/a]") + "  b: {image: a, volumes: [./half:/a]}\n"
-    assert len(project_of(text, {"half": "x" * 2**16}).services) == 2
-    assert problems_of(text, {"half": "x" * (2**16 + 1)})[0].path == "services.b.volumes[0]"
+    assert project_of(text, {"half": "x" * 2**16}).list_uploaded() == []
+    assert project_of(text, {"half": "x" * (2**16 + 1)}).list_uploaded() == ["web", "b"]
 
 
 @pytest.mark.parametrize(

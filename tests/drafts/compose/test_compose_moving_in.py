@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from support.composing import problems_of, project_of
+from support.composing import project_of
 
 from workloadmanager.drafts import Choices, Deployed, folder_at
 
@@ -32,10 +32,9 @@ def test_code_that_the_built_image_has_becomes_no_volume():
     assert project_of(text, files, choices=MOVING_IN).services["web"].volumes == {"/app/uploads": "uploads.folder"}
 
 
-def test_without_the_flag_a_writable_folder_that_is_too_large_is_told_that_way():
+def test_without_the_flag_a_writable_folder_that_is_too_large_to_be_sealed_is_uploaded():
     text = "services: {web: {image: vault, volumes: ['./data:/data']}}"
-    (refusal,) = problems_of(text, {"data/db.sqlite3": bytes(500_000)})
-    assert "--from-docker" in refusal.message
+    assert project_of(text, {"data/db.sqlite3": bytes(500_000)}).list_uploaded() == ["web"]
 
 
 def test_a_folder_that_only_docker_can_look_into_becomes_a_volume(tmp_path):
@@ -47,14 +46,13 @@ def test_a_folder_that_only_docker_can_look_into_becomes_a_volume(tmp_path):
     assert project.services["web"].volumes == {"/data": "data.folder"}
 
 
-def test_a_read_only_folder_that_is_too_large_to_be_copied_moves_in_or_is_told_the_ways():
+def test_a_read_only_folder_that_is_too_large_to_be_copied_moves_in_or_is_uploaded():
     text = "services: {web: {image: nginx, volumes: ['./html:/html:ro']}}"
     files = {"html/index.html": bytes(300_000)}
     web = project_of(text, files, choices=MOVING_IN).services["web"]
     assert (web.volumes, web.settings["read_only"]) == ({"/html": "html.folder"}, ["/html"])
-    (refusal,) = problems_of(text, files)
-    assert "--from-docker" in refusal.message
-    assert "cp fills a named volume" in refusal.message
+    assert not web.uploads
+    assert project_of(text, files).list_uploaded() == ["web"]
 
 
 def list_volumes(sources, home="/home/alice", deployed=None, folder=None):

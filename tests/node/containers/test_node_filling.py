@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from workloadmanager.node.containers._volume_populate import make_folder
 from workloadmanager.node.filling._filling import Filling
+from workloadmanager.node.filling._sent_files import SentFiles
 from workloadmanager.rules import File
 from workloadmanager.rules.hosting._data_layout import RECORD_FOLDER
 
@@ -32,7 +33,7 @@ class Volume:
     def merge(self, version, files, service="web", services=("web", "worker")):
         filling = Filling(self.root, service, version, os.getuid())
         filling.take_over(services)
-        filling.merge({path: File(content) for path, content in files.items()})
+        filling.merge(SentFiles.of({path: File(content) for path, content in files.items()}))
         return filling.list_conflicts()
 
     def write(self, path, content):
@@ -189,6 +190,42 @@ def test_a_file_can_become_a_folder_and_a_folder_a_file(volume):
     volume.write("conf/made", b"program")
     volume.merge("3", {"conf": b"3"})
     assert (volume.read(), volume.read_aside()) == ({"conf": b"3"}, {b"program"})
+
+
+def test_a_folder_comes_back_with_a_rollback_after_a_file_has_taken_its_place(volume):
+    volume.merge("1", {"conf/a": b"1"})
+    assert volume.merge("2", {"conf": b"2"}) == []
+    volume.merge("1", {"conf/a": b"1"})
+    assert volume.read() == {"conf/a": b"1"}
+
+
+def test_only_what_a_program_has_written_and_her_new_file_lacks_is_a_clash(volume):
+    first = dict.fromkeys(["as sent", "written", "fetched", "deleted", "unchanged", "app.db"], b"1")
+    volume.merge("1", first)
+    for path in ("written", "fetched", "unchanged", "made"):
+        volume.write(path, b"program")
+    volume.write("deleted", None)
+    volume.write("app.db", DATABASE)
+    second = dict.fromkeys([*first, "made", "new"], b"2") | {"fetched": b"program", "unchanged": b"1"}
+    digests = SentFiles.of({path: File(content) for path, content in second.items()}).digests
+    assert Filling(volume.root, "web", "2", os.getuid()).list_clashes(digests) == ["written", "made"]
+
+
+def test_a_failed_update_leaves_the_files_of_the_program_that_she_has_fetched_and_sent(volume):
+    volume.merge("1", {"settings": b"1", "app.db": DATABASE})
+    written = {"settings": b"password", "flows": b"made", "app.db": DATABASE + b"rows"}
+    for path, content in written.items():
+        volume.write(path, content)
+    assert volume.merge("2", written) == []
+    volume.merge("1", {"settings": b"1", "app.db": DATABASE})
+    assert volume.read() == written
+
+
+def test_what_a_crash_has_left_of_her_files_goes_with_the_next_version(volume):
+    with crashing_after(0):
+        volume.merge("1", {"a": b"1"})
+    volume.merge("2", {"b": b"2"})
+    assert not list(volume.root.glob(f"{RECORD_FOLDER}/new-*"))
 
 
 def test_a_file_that_cannot_be_written_fails_its_version_and_not_the_earlier_one(volume):

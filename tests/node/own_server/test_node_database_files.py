@@ -753,16 +753,12 @@ def follow_way_along(notes):
     notes.check()
 
 
-def test_the_way_in_its_refusal_brings_a_large_database(grid):
+def test_up_brings_a_large_database(grid):
     notes = Notes(grid(0))
     notes.describe("web")
     file = notes.home / "web.db"
     with closing(sqlite3.connect(file)) as database:
         database.executescript("create table rows (row text); insert into rows values ('first')")
         database.execute("create table ballast as select zeroblob(300000)")
-    assert "move the database away, put an empty file in its place" in notes.type("up --yes", 1)
-    file.rename(notes.home / "full.db")
-    file.touch()
-    for command in ("up --no-start --yes", "cp full.db web:/app/app.db", "start --yes"):
-        notes.type(command)
+    notes.type("up --yes")
     assert "first" in notes.list_rows("web")

@@ -1,103 +1,23 @@
 """Her files and a program's meet in the volume of a mounted folder: on a real node, and after one of 0.21.0."""
 
-import json
 import re
-import shlex
 import shutil
 import sqlite3
-from contextlib import closing, suppress
+from contextlib import closing
 
 import pytest
 import yaml
-from support.machines.forks import COMMAND
-from support.machines.images import USERS, busybox
+from support.machines.home.mounted_folders import RECORD, SLEEP, App
 from support.machines.old_host import OldHost
-from support.machines.real_node import Revisions, pool_of
-from support.machines.releases import install_release
-from support.waiting import until
+from support.machines.real_node import Revisions
 
 from workloadmanager import apps, drafts
 
 pytestmark = pytest.mark.node
 
-RELEASE = "16fa12a0"
-RECORD = ".workloadmanager-files"
-SLEEP = {"command": "sleep 9999", "init": True}
 FAILS = {"command": ["sh", "-c", "echo trial >> /data/made; exit 1"]}
-POOL = pool_of("1GiB")
 AWAITS_OTHERS = 3  # the exit status
 DISKS = ("--root-size", "1GiB", "--image-space", "1GiB")
-
-
-class App:
-    """The project of Alice, with the folder ``data``. One of its images has a sample there, and one a ``VOLUME``."""
-
-    def __init__(self, grid, released=None, sizes=POOL):
-        self.grid = grid
-        manager = grid.world.manager
-        manager.farms_edit(farm_id=manager.directory.find_farm(grid.farm).id, farmer_tid=grid.world.alice.tid)
-        self.node = grid.add_node("--trial-time", "1", sizes=sizes)
-        if released:
-            self.node.program = install_release(RELEASE, released)
-            grid.laptop.environment["PYTHONPATH"] = str(released)  # her commands are those of the release, too
-        self.node.start_agent()
-        grid.registry.push("example/sample:1", busybox({"/data/sample": "image", "/etc/passwd": USERS}))
-        grid.registry.push("example/volume:1", busybox({"/data/sample": "image"}, Volumes={"/data": {}}))
-        grid.wait_for_offers()
-        grid.give_laptop_to_alice()
-        self.services = {}
-        self.extension = {}  # the key ``x-workloadmanager`` of her file
-
-    def put(self, **texts):
-        """Write her files. Two underscores in a name are a slash, and None removes a file."""
-        for name, text in texts.items():
-            file = self.grid.laptop.home / "data" / name.replace("__", "/")
-            file.parent.mkdir(parents=True, exist_ok=True)
-            file.unlink(missing_ok=True)
-            if text is not None:
-                file.write_text(f"{text}\n")
-
-    def make_folders(self, *paths):
-        for path in paths:
-            (self.grid.laptop.home / "data" / path).mkdir(parents=True)
-
-    def list_folders(self):
-        return self.inside(f"cd /data; find * -type d ! -name {RECORD} | sort").split()
-
-    def write(self, **services):
-        """Change some services in her file."""
-        for name, fields in services.items():
-            usual = {"image": "example/sample:1", "volumes": ["./data:/data"], **SLEEP}
-            self.services[name] = self.services.get(name, usual) | fields
-        project = {"name": "shop", "services": self.services, "x-workloadmanager": self.extension}
-        (self.grid.laptop.home / "compose.yaml").write_text(json.dumps(project))
-
-    def up(self, status=0, **services):
-        self.write(**services)
-        return self.type("up --yes", status)
-
-    def type(self, line, status=0):
-        return " ".join(self.grid.type_as_alice(line, status).split())
-
-    def inside(self, script, service="web"):
-        return self.type(f"exec shop/{service} -- sh -c {shlex.quote(script)}")
-
-    def read(self, service="web"):
-        """The words of each file that a service sees in its folder."""
-        script = "cd /data; for file in $(find . -type f ! -path './many/*'); do echo $file $(cat $file)';'; done"
-        entries = (entry.split() for entry in self.inside(script, service).split(";") if entry)
-        return {path.removeprefix("./"): " ".join(words) for path, *words in entries}
-
-    def upgrade(self):
-        del self.grid.laptop.environment["PYTHONPATH"]
-        self.node.program = COMMAND
-        self.node.restart_agent()
-        until(lambda: self.grid.world.manager.nodes_find(features=["filled"]).nodes, "the new offer")
-
-    def has_on_a_volume(self, pattern):
-        with suppress(OSError):
-            return any(self.node.path(self.node.folder).glob(f"workloads/*/disk/{pattern}"))
-        return False
 
 
 def test_her_edits_and_those_of_the_program_meet_by_the_rules_and_a_rollback_undoes_hers(grid):
@@ -113,7 +33,10 @@ def test_her_edits_and_those_of_the_program_meet_by_the_rules_and_a_rollback_und
     before = app.read()
 
     app.put(edited=2, both=2, removed=None, conf__kept=None, added=2)
-    printed = app.up()
+    refusal = app.up(1)
+    assert "you and the app have both changed web:/data/both, so nothing is signed" in refusal
+    assert app.read() == before
+    printed = app.up(options=refusal.rpartition(", give ")[2])
     of_the_app = {"left": "1 app", "conf/kept": "1 app", "conf/made": "app"}
     assert app.read() == app.read("server") == {"edited": "2", "both": "2", "added": "2", **of_the_app}
     assert app.inside("stat -c %u /data /data/added /data/conf") == "1000 1000 1000"
@@ -272,13 +195,13 @@ def test_links_in_the_place_of_her_folders_lead_to_nothing_of_the_node(grid):
     app.up(web={"user": "1000"})
     app.inside(f"cd /data; rm -r conf plain; mkdir -p .{outside}; ln -s {outside} conf; ln -s {outside}/settings plain")
     app.put(conf__settings=2, plain=2)
-    app.up()
+    app.up(options="--delete-data web:/data/plain")
     assert (outside / "settings").stat() == before
     assert app.read() == {"plain": "2", f"{outside}/settings".lstrip("/"): "2"}
 
 
 @pytest.mark.long
-def test_a_folder_that_has_moved_in_from_docker_never_gets_the_files_that_stayed_on_her_computer(grid):
+def test_a_folder_that_has_moved_in_from_docker_does_not_get_the_files_that_stayed_on_her_computer(grid):
     app = App(grid(0))
     app.put(settings=1, state=1, conf__site=1)
     app.write(web={}, reader={"volumes": ["./data:/data:ro"]})
@@ -294,7 +217,7 @@ def test_a_folder_that_has_moved_in_from_docker_never_gets_the_files_that_stayed
     app.inside("cd /data; for file in settings state conf/site; do echo live >> $file; done; rm deleted")
     live = app.read()
     app.put(settings=2, made=None, added=2)
-    assert "workloadmanager cp" in app.up(web={"environment": {"TZ": "UTC"}}, worker={})
+    assert "./data stays on this computer" in app.up(web={"environment": {"TZ": "UTC"}}, worker={})
     assert app.read() == app.read("reader") == app.read("worker") == live
     app.type("rollback --yes")
     assert app.read() == live
@@ -328,6 +251,7 @@ def plan_update(app):
     return " ".join(planner.plan_action("update", planner.find_services("update", ())).warnings)
 
 
+CONSENT = "--delete-data web:/data/settings"
 CONVERTED = {
     "settings": "2",
     "edited": "2",
@@ -345,7 +269,7 @@ CONVERTED = {
 def test_two_services_of_0_21_keep_all_that_they_wrote_and_a_rollback_keeps_their_volume(grid, tmp_path, image):
     app = run_with_release(grid, tmp_path, image)
     assert ("The data of web in /data is lost" in plan_update(app)) == (image != "example/volume:1")
-    printed = app.up()
+    printed = app.up(options=CONSENT)
     assert app.read() == app.read("worker") == CONVERTED
     assert f"/data/{RECORD}/1/common" in printed
     assert app.inside("ls /data/many | wc -l") == "3001"
@@ -361,12 +285,12 @@ def test_two_services_of_0_21_keep_all_that_they_wrote_and_a_rollback_keeps_thei
 @pytest.mark.usefixtures("earlier_server")
 def test_an_app_of_0_21_keeps_its_data_if_the_converting_up_fails(grid, tmp_path, image, failing):
     app = run_with_release(grid, tmp_path, image)
-    app.up(1, **dict.fromkeys(failing, FAILS))
+    app.up(1, CONSENT, **dict.fromkeys(failing, FAILS))
     seen = app.read()
     assert (seen["settings"], seen["edited"], seen["state"]) == ("1 web", "1", "1 web")
     app.inside("cd /data; echo later >> state; echo later > made")
 
-    app.up(**dict.fromkeys(failing, SLEEP))
+    app.up(options=CONSENT, **dict.fromkeys(failing, SLEEP))
     assert app.read() == app.read("worker") == CONVERTED | {"state": "1 web later", "made": "later"}
 
 
@@ -376,7 +300,7 @@ def test_an_app_of_0_21_keeps_its_data_if_the_converting_up_fails(grid, tmp_path
 def test_an_app_of_0_21_keeps_its_data_if_the_agent_is_killed_halfway(grid, tmp_path, sign):
     app = run_with_release(grid, tmp_path, "example/sample:1")
     app.write()
-    with app.grid.start_as_alice("up --yes") as process:
+    with app.grid.start_as_alice(f"up --yes {CONSENT}") as process:
         while not app.has_on_a_volume(sign):  # a pause would miss the moment
             assert process.poll() is None, process.stdout.read()
         app.node.restart_agent()

@@ -138,8 +138,10 @@ def test_an_empty_file_keeps_what_any_user_writes_and_the_advised_cp_brings_an_e
     assert (here.laptop.home / "saved.txt").read_text() == "first\n"
     here.type_as_alice("start choir --yes")
     file.write_text("edited\n")
-    advice = here.type_as_alice("up --yes").partition("bring it there with: workloadmanager ")[2].splitlines()[0]
-    here.type_as_alice(advice)
+    assert "./log.txt stays the volume log.txt.folder; nothing is copied, except by cp" in here.type_as_alice(
+        "up --yes"
+    )
+    here.type_as_alice("cp ./log.txt web:/log.txt")
     assert inside(here, "web", "sh", "-c", "echo later >> /log.txt; cat /log.txt").split() == ["edited", "later"]
 
 

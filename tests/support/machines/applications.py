@@ -286,6 +286,24 @@ def gitea():
     )
 
 
+def syncthing():
+    """Stands in for ``syncthing/syncthing``. It starts as root, and becomes the user ``PUID``."""
+    script = """#!/bin/sh -e
+    chown "$PUID:$PGID" /var/syncthing /var/syncthing/config
+    exec gosu "$PUID:$PGID" env HOME=/var/syncthing syncthing --no-browser --home /var/syncthing/config
+    """
+    variables = [PATH, "PUID=1000", "PGID=1000", "STGUIADDRESS=0.0.0.0:8384"]
+    return Image((_base(), _installed("syncthing gosu curl")), {"Env": variables}).but(
+        {"/entrypoint.sh": script}, Entrypoint=["/entrypoint.sh"], Volumes={"/var/syncthing": {}}
+    )
+
+
+def caddy():
+    """Stands in for ``caddy``, with wget."""
+    command = ["caddy", "run", "--config", "/etc/caddy/Caddyfile", "--adapter", "caddyfile"]
+    return Image((_base(), _installed("caddy wget")), {"Env": [PATH], "Cmd": command, "ExposedPorts": {"80/tcp": {}}})
+
+
 def synapse():
     """Stands in for ``matrixdotorg/synapse``. It exits until it has settings, which its argument ``generate`` makes."""
     layers = (_base(), _installed("python3 gosu curl"), _read(_built(_PIP, "matrix-synapse==1.167.1")))

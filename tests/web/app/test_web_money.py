@@ -222,7 +222,7 @@ def test_the_pages_say_that_a_disk_is_nearly_full(new_world, read):
 def test_the_pages_say_that_an_upload_is_missing(new_world, read):
     stall_upload(new_world)
     assert "is not uploaded Run workloadmanager up" in read("/apps")
-    assert "has to upload an image" in read("/now")
+    assert "has to finish an upload" in read("/now")
     assert "built.code" in read("/reservations/1")
 
 

@@ -1,0 +1,155 @@
+"""Chooses the mounts whose files do not fit into a signed text, and lists these files for their upload."""
+
+import posixpath
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from itertools import islice
+from math import ceil
+from typing import NamedTuple
+
+from ....errors import InputError
+from ....rules import MAX_FILES_BYTES, File, find_mountpoint
+from ....rules.hosting._data_layout import SINGLE_FILE
+from ....rules.reservation._files import BLOCK_SIZE, MAX_PROJECT_BYTES, MAX_PROJECT_FILES, FileVersion
+from ....schema import brief
+from .._folder import LocalFile, joined
+from .._project import Upload
+from .._reader import Reader
+from ._bind import Bind
+from ._copies import MAX_FILES, Copies, can_be_mounted
+from ._ignored_files import IgnoredFiles
+from ._volumes import Volumes
+
+_ROOM = 2.2  # for the running files and wholly different ones, and for the file system itself
+_BYTES_PER_INODE = 16 * 1024  # as ext4 has them
+_WAYS_ON = "share a folder of your own server, or fill a named volume with cp"
+
+
+class Demand(NamedTuple):
+    """What a mount takes of the room for sealed files."""
+
+    service: str
+    paths: Sequence[str]
+    size: int
+    source: str = ""  # as it is written; empty if it cannot be uploaded
+
+
+def _find_excess(demands: Sequence[Demand]) -> str:
+    """Return the source whose upload helps most; empty if all fits, or if none helps."""
+    movable = [demand for demand in demands if demand.source and demand.paths]
+    if sum(demand.size for demand in demands) > MAX_FILES_BYTES:
+        return max(movable, key=lambda demand: demand.size).source if movable else ""
+    paths = defaultdict[str, set[str]](set)
+    for demand in demands:
+        paths[demand.service].update(demand.paths)
+    movable = [demand for demand in movable if len(paths[demand.service]) > MAX_FILES]
+    return max(movable, key=lambda demand: len(demand.paths)).source if movable else ""
+
+
+class Uploads:
+    """Call `choose`, then `add` for each chosen mount, and `finish` once the services have all their volumes."""
+
+    def __init__(self, reader: Reader, copies: Copies, ignored: IgnoredFiles) -> None:
+        self._reader = reader
+        self._copies = copies
+        self._ignored = ignored
+        self._sources = set[str]()  # as they are written
+        self._added = list[Bind]()
+
+    def choose(self, binds: Sequence[Bind], volumes: Volumes, sealed: Sequence[Demand]) -> None:
+        """Take the largest of some ``binds`` until the rest fits beside what is ``sealed``. Uploaded ones stay so."""
+        demands = list(sealed)
+        for bind in binds:
+            volume = volumes.find_present(bind.service, bind.target, bind.written)
+            if self._reader.deployed.find_upload(bind.service.name, bind.target, volume):
+                self._sources.add(bind.written)
+            with suppress(InputError):  # which is reported when the mount is added
+                files = self._reader.folder.list_below(bind.name).files if bind.name else {}
+                paths = [joined(bind.target, path) for path in islice(files, MAX_FILES + 1)]
+                if not all(map(can_be_mounted, islice(files, MAX_FILES))):
+                    self._sources.add(bind.written)
+                demands.append(
+                    Demand(bind.service.name, paths, sum(file.size for file in files.values()), bind.written)
+                )
+        while source := _find_excess([demand for demand in demands if demand.source not in self._sources]):
+            self._sources.add(source)
+
+    def has(self, bind: Bind) -> bool:
+        """Return whether the files of a mount are uploaded."""
+        return bind.written in self._sources
+
+    def add(self, bind: Bind) -> None:
+        self._added.append(bind)
+
+    def finish(self) -> None:
+        """Give the services their uploads, also for the volumes that lie in these mounts."""
+        names = dict[str, int]()
+        for bind in self._added:
+            with self._reader.at(bind.part):
+                for mount in self._list_mounts(bind):
+                    names |= {file.name: file.size for file in self._add_upload(mount)}
+                if len(names) > MAX_PROJECT_FILES or sum(names.values()) > MAX_PROJECT_BYTES:
+                    limit = f"{MAX_PROJECT_BYTES // 2**30} GiB and {MAX_PROJECT_FILES:,} files"
+                    raise InputError(f"with {brief(bind.written)}, the project has more than {limit}; {_WAYS_ON}")
+
+    def _list_mounts(self, bind: Bind) -> Iterator[Bind]:
+        service = bind.service
+        yield bind
+        for target in sorted(service.inner_volumes & service.filled):
+            if find_mountpoint(service.volumes.keys() - service.inner_volumes, target) == bind.target:
+                written = joined(bind.written, posixpath.relpath(target, bind.target))
+                yield bind._replace(target=target, name=bind.name and bind.find_name(target), written=written)
+
+    def _add_upload(self, bind: Bind) -> list[LocalFile]:
+        """Add the upload for one volume, and return the files of this computer in it."""
+        service = bind.service
+        volume = self._reader.project.volumes[service.volumes[bind.target]]
+        deployed = self._reader.deployed
+        digest = deployed.find_upload(service.name, bind.target, volume.name)
+        kind = bind.find_kind(self._reader.folder)
+        if digest and (kind == "missing" or (kind == "file" and self._copies.is_database(bind))):
+            service.settings.setdefault("uploads", {})[bind.target] = digest
+            if kind == "missing":
+                self._reader.note(bind.part, f"this computer lacks {brief(bind.written)}, so the app keeps its files")
+            return []
+        listing = self._reader.folder.list_below(bind.name or "")
+        mounts = (*service.volumes, *service.copies, *service.folders, *service.tmpfs)
+        hidden = tuple(
+            f"{path.removeprefix(f'{bind.target}/')}/" for path in mounts if path.startswith(f"{bind.target}/")
+        )
+        local = {path: file for path, file in listing.files.items() if not f"{path}/".startswith(hidden)}
+        _require_text(local)
+        self._copies.choose_modes(bind, local)
+        surveyed = deployed.survey(volume.name) if digest else None
+        sent = surveyed.sent if surveyed else {}
+        files: dict[str, LocalFile | File | FileVersion] = {path or SINGLE_FILE: file for path, file in local.items()}
+        if kind == "folder":
+            files |= self._list_kept(bind, sent, local)
+        folders = [path for path in listing.empty_folders if not f"{path}/".startswith(hidden)]
+        service.uploads[bind.target] = Upload(bind.written, files, folders, sent)
+        on_disk = max(sum(file.size + BLOCK_SIZE for file in local.values()), _BYTES_PER_INODE * len(local))
+        volume.size = max(volume.size, ceil(_ROOM * on_disk / 2**30))
+        volume.is_uploaded = True
+        volume.has_been_copy = False  # it cannot stay one
+        return list(local.values())
+
+    def _list_kept(
+        self, bind: Bind, sent: Mapping[str, FileVersion], local: Mapping[str, LocalFile]
+    ) -> dict[str, File | FileVersion]:
+        """Return the files that stay in an upload although this computer lacks them."""
+        start = f"{bind.target}/"
+        contents = self._reader.deployed.contents.get(bind.service.name, {})
+        earlier: dict[str, File | FileVersion] = dict(sent)
+        earlier |= {path.removeprefix(start): contents[path] for path in contents.keys() & bind.sent}
+        gone = {joined(bind.name or "", path): path for path in earlier.keys() - local.keys()}
+        return {gone[name]: earlier[gone[name]] for name in self._ignored.select_kept(bind, gone)}
+
+
+def _require_text(files: Mapping[str, LocalFile]) -> None:
+    for path, file in files.items():
+        if not path.isascii():
+            try:
+                path.encode()
+            except UnicodeEncodeError:
+                raise InputError(f"{brief(file.name)!a} has a name that is not UTF-8; rename it") from None
