@@ -3,6 +3,7 @@
 import re
 import shutil
 from dataclasses import dataclass, replace
+from itertools import chain, pairwise
 
 import yaml
 from data.customer import FILES, KEY, PATIENCE, ROWS, SIGNED, Customer
@@ -18,7 +19,7 @@ BUILT = "built"
 """In place of a tag, it stands for the image of her own Dockerfile."""
 REGISTRY = f"{FAR}.5:5000/alice"
 MOUNTED = {"notes.db": DATABASE, "pictures": "/pictures"}
-_FLAG = re.compile(r"(--hide-data|--delete-data) ([a-z0-9-]+)")
+_FLAG = re.compile(r"(--hide-data|--delete-data) ([a-z0-9-]+(?::/[^\s,;]+)?)")
 _LOSS = re.compile(r"The data of \S+ in (\S+) .*(?:out of sight:|deleted for good)")
 
 
@@ -86,10 +87,10 @@ class ComposeCustomer(Customer):
         self.project = replace(self.project, home=str(self.grid.laptop.home), journal=journal)
         self.database = Database(self.run_beside_records, self.witness, PATIENCE)
 
-    def mount_her_folder(self):
+    def mount_her_folder(self, *, is_large=False):
         """Let her first order have a folder with files, which she edits with most of her changes."""
         self.folder = HerFolder(self.run_beside_records, self.random, self.counts)
-        self.project = replace(self.project, files=self.folder.edit({}))
+        self.project = replace(self.project, files=self.folder.edit({}, is_large=is_large))
 
     def edit_files(self):
         """Return her project with further edits in that folder, if she has it."""
@@ -315,12 +316,10 @@ class ComposeCustomer(Customer):
 
         Records can go only in a step that ``may_lose`` them, and only from the folders that its plan has named.
         """
-        status, printed = self.run(command, meanwhile)
-        while status and (flag := _FLAG.search(printed.splitlines()[-1])):
-            assert flag[1] not in command, printed
-            self.counts["flags asked for"] += 1
-            command = (*command, *flag.groups())
-            status, printed = self.run(command)
+        status, printed = self._run_with_flags(project, command, meanwhile)
+        if status and "rollback" in command and "it keeps up to" in printed:
+            self.counts["rollbacks to an upload that is gone"] += 1
+            return False
         if status:
             is_conflict = "has data both" in printed
             assert project.image == "broken" or is_conflict, printed
@@ -343,3 +342,18 @@ class ComposeCustomer(Customer):
                 self.tree.plant()
             self.counts["losses that a plan named"] += 1
         return True
+
+    def _run_with_flags(self, project, command, meanwhile):
+        """Run a command until it asks for no flag. It has to ask for just those files that both have changed."""
+        clashes = self.folder.list_clashes(project.files) if self.folder and "rollback" not in command else set()
+        asked = set(clashes) if meanwhile else set()  # which has to happen during the update
+        command = (*command, *(f"--delete-data={project.service}:{path}" for path in asked))
+        status, printed = self.run(command, meanwhile)
+        while status and (flags := _FLAG.findall(printed.splitlines()[-1])):
+            assert not set(flags) & set(pairwise(command)), printed
+            self.counts["flags asked for"] += 1
+            asked |= {label.partition(":")[2] for _, label in flags if f":{TARGET}/" in label}
+            command = (*command, *chain(*flags))
+            status, printed = self.run(command)
+        assert asked == clashes or (status and "has data both" in printed), f"it has to ask for {clashes}: {printed}"
+        return status, printed

@@ -9,10 +9,14 @@ from dataclasses import dataclass, field
 SOURCE = "settings"
 TARGET = "/settings"
 DATABASE = "users.db"
-HERS = ("app.ini", "flows.json", ".env", "conf/site.conf", "conf/deep/rules", "themes/dark.css", DATABASE)
+BULK = "bulk"
+"""A folder that she always has, and that only she writes. Each line of each file has the same word."""
+_EDITED = ("app.ini", "flows.json", ".env", "conf/site.conf", "conf/deep/rules", "themes/dark.css", DATABASE)
+HERS = (*_EDITED, BULK)
 """The paths at which she can have a file. Each version of a file is one word that no other has."""
-PATHS = (*HERS, "log", "conf/written", "uploads/picture")
+_WRITTEN = (*_EDITED, "log", "conf/written", "uploads/picture")
 """Those to which the program can write."""
+PATHS = (*_WRITTEN, BULK)
 _READ = f"""
 cd {TARGET}
 for path in {" ".join(PATHS)}; do
@@ -20,6 +24,8 @@ for path in {" ".join(PATHS)}; do
         continue
     elif [ $path = {DATABASE} ]; then
         echo $path $(sqlite3 $path 'select word from words')
+    elif [ $path = {BULK} ]; then
+        echo $path $(ls $path | wc -l)-$(cat $path/* | sort -u)
     else
         echo $path $(cat $path)
     fi
@@ -37,6 +43,11 @@ def save_files(home, files):
         if path == DATABASE:
             with closing(sqlite3.connect(file, isolation_level=None)) as database:
                 database.execute("create table words as select ? as word", [word])
+        elif path == BULK:
+            file.mkdir()
+            count, _, text = word.partition("-")
+            for number in range(int(count)):
+                (file / str(number)).write_text(f"{text}\n" * (number + 1))
         else:
             file.write_text(word)
 
@@ -53,7 +64,7 @@ class Volume:
 
 
 class HerFolder:
-    """It follows the table of ``docs/reference/compose-keys.md``, "Your files in a volume".
+    """It follows the rule of ``docs/reference/compose-keys.md``, "Your files in a volume".
 
     Attributes:
         conflicts: the files that both had changed at her last deploy.
@@ -66,10 +77,14 @@ class HerFolder:
         self._volume = Volume()
         self.conflicts = []
 
-    def edit(self, files):
-        """Return her files after she has added, changed and removed some."""
+    def edit(self, files, *, is_large=False):
+        """Return her files after she has added, changed and removed some. Now and then, they have to be uploaded."""
         edited = dict(files)
-        for path in self._random.sample(HERS, 4):
+        if is_large or BULK not in files or self._random.random() < 0.5:
+            count = self._random.randrange(150, 300) if is_large or self._random.random() < 0.3 else 1
+            edited[BULK] = f"{count}-{self._make_word('hers')}"
+            self._counts["large folders"] += count > 1
+        for path in self._random.sample(_EDITED, 4):
             if path in files and self._random.random() < 0.4:
                 del edited[path]
             else:
@@ -79,7 +94,7 @@ class HerFolder:
     def write_as_program(self):
         """Write to some files, in place or by renaming, and delete others."""
         lines = [f"cd {TARGET}"]
-        for path in self._random.sample(PATHS, 4):
+        for path in self._random.sample(_WRITTEN, 4):
             word = self._make_word("written")
             if path == DATABASE:
                 lines.append(
@@ -93,6 +108,13 @@ class HerFolder:
                 lines += [f"mkdir -p $(dirname {path})", self._random.choice(ways)]
             self._volume.visible[path] = word
         self._run("\n".join([*lines, "sync -f ."]))
+
+    def list_clashes(self, files):
+        """Return the paths in the container for which `up` has to ask before it deploys some files."""
+        volume = self._volume
+        new = [path for path in files if files[path] not in (volume.deployed.get(path), volume.placed.get(path))]
+        written = [path for path in new if volume.visible.get(path) not in (None, volume.placed.get(path))]
+        return {f"{TARGET}/{path}" for path in written if path != DATABASE}
 
     def expect_deployed(self, files, *, is_rollback):
         """Take note that a revision with these files of hers runs now."""

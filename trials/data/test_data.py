@@ -109,10 +109,13 @@ def test_an_app_moves_whose_records_have_got_a_volume_since_its_latest_snapshot(
 
 @pytest.mark.long
 @pytest.mark.node
-def test_her_edits_and_those_of_the_program_meet_through_rollbacks_a_restore_and_a_deploy_from_elsewhere(grid):
+@pytest.mark.parametrize("is_large", [False, True], ids=["small at first", "large"])
+def test_her_edits_and_those_of_the_program_meet_through_rollbacks_a_restore_and_a_deploy_from_elsewhere(
+    grid, is_large
+):
     alice = ComposeCustomer(grid(1, *NODE), chance("her folder"))
     alice.project = Project(mountpoint=ROWS)
-    alice.mount_her_folder()
+    alice.mount_her_folder(is_large=is_large)
     alice.begin()
     for step in (
         alice.step_edit_her_files_and_roll_back,
