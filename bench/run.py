@@ -28,6 +28,7 @@ from calls import measure_calls
 from commands import measure_commands, measure_ordering
 from growth import measure_growth
 from hosting.backups import measure_backups
+from hosting.folders import measure_folders
 from hosting.gateway import measure_gateway
 from hosting.moving_in import measure_moving_in
 from hosting.pool import measure_pool
@@ -66,6 +67,7 @@ BENCHMARKS = {
     "node": (measure_node, 7),
     "up": (measure_up, 7),
     "uploads": (measure_uploads, 7),
+    "folders": (measure_folders, 3),
     "gateway": (measure_gateway, 7),
     "host": (measure_single_host, 7),
     "backups": (measure_backups, 3),

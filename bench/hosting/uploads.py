@@ -39,7 +39,7 @@ def measure_uploads(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     with open_grid(folder) as grid:
         grid.registry.push("library/python:3", applications.guestbook())
         grid.start_node("--trial-time", "1")
-        laptop = _make_laptop(grid)
+        laptop = make_laptop(grid)
         found = []
         for version in range(rounds + 1):
             uploaded = _deploy(grid, laptop, "uploaded", "none", version)
@@ -51,7 +51,7 @@ def measure_uploads(folder: Path, rounds: int, _stored: int) -> Iterator[Row]:
     yield compared(f"{WHAT}: time", seconds, "≤ 1.5", table="growth")
 
 
-def _make_laptop(grid: BenchGrid) -> PodmanHost:
+def make_laptop(grid: BenchGrid) -> PodmanHost:
     """Return the computer of a customer who owns the farm."""
     laptop = PodmanHost(grid.node.internet, 200)
     laptop.environment |= {
@@ -72,12 +72,12 @@ def _deploy(grid: BenchGrid, laptop: PodmanHost, name: str, registry: str, versi
     (project / "Dockerfile").write_text(DOCKERFILE)
     (project / "app.py").write_text(f"{code}VERSION = '{name} {version}'\n")  # so neither finds the other's build
     options = ("--yes", "--no-access", "--node", grid.node.node_id, "--registry", registry)
-    before = _count_sent(laptop)
+    before = count_sent(laptop)
     begun = time.monotonic()
     laptop.run(sys.executable, "-m", "workloadmanager.cli", "up", project, *options, timeout=TIMEOUT)
-    return Cost(time.monotonic() - begun, _count_sent(laptop) - before)
+    return Cost(time.monotonic() - begun, count_sent(laptop) - before)
 
 
-def _count_sent(laptop: PodmanHost) -> int:
+def count_sent(laptop: PodmanHost) -> int:
     (link,) = json.loads(laptop.run("ip", "-json", "-statistics", "link", "show", "eth0"))
     return int(link["stats64"]["tx"]["bytes"])
