@@ -70,6 +70,8 @@ class Sites:
 
     def _send(self, project: Path) -> tuple[Cost, Cost]:
         node = self._grid.node
+        for file in filter(Path.is_file, project.rglob("*")):
+            file.read_bytes()  # or only the first side would pay for a cold cache and new access times
         os.sync()
         time.sleep(SETTLING_TIME)
         ours = self._time(lambda: self._type("up", project, "--yes", "--no-access", "--node", node.node_id))

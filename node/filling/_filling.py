@@ -50,10 +50,9 @@ class Filling:
         self._version = version
         self._root_user = root_user
         self._record = VolumeRecord()
-        text = self.tree.read(RECORD, _MAX_RECORD_BYTES) or b"{}"
-        self._saved = hash(text)
         with suppress(ValueError, RecursionError):
-            self._record = msgspec.json.decode(text, type=VolumeRecord)
+            self._record = msgspec.json.decode(self.tree.read(RECORD, _MAX_RECORD_BYTES) or b"{}", type=VolumeRecord)
+        self._saved = hash(msgspec.json.encode(self._record))
         self._carry_out()
 
     @property
@@ -261,7 +260,7 @@ class Filling:
         conflicts = self._record.conflicts
         earlier, latest = conflicts[:-_MAX_REMEMBERED], conflicts[-_MAX_REMEMBERED:]
         self._record.conflicts = [*filter(self._is_own, earlier), *latest]
-        text = msgspec.json.encode(self._record, order="deterministic")
+        text = msgspec.json.encode(self._record)  # unsorted, as msgspec sorts nearly sorted keys in quadratic time
         if hash(text) == self._saved:
             return
         self.make_record_folder()
