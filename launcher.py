@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from .actors import Directory, Phonebook
 from .bcdb import is_folder
-from .bcdb._files import MEMORY
-from .errors import Conflict, InputError, Unavailable
+from .errors import Conflict, Unavailable
 from .host import (
     PackageRecord,
     PackageStatus,
@@ -23,8 +21,9 @@ from .host import (
     read_manifest,
     start_host,
 )
-from .host._handle import runs_in_parent
+from .host._instances import find_caller, find_inherited, find_running, list_running
 from .host._js_sdk import find_added_package, read_outage
+from .host._start import resolve_folders
 from .schema import near_miss
 
 if TYPE_CHECKING:
@@ -51,7 +50,7 @@ def start(
 
     Arguments:
         path: the folder of the store, which is created if missing; ``:memory:`` for a temporary store; or the address
-            of a database. The default is in the user's data directory.
+            of a database. The default is in the user's data directory, unless this program has used another store.
         phonebook: a host's own phonebook; the one in the store by default.
         directory: a host's own directory; the one in the store by default.
         clock: returns the current time in Unix time, and is always right; the system's by default.
@@ -70,7 +69,8 @@ def start(
     Raises:
         InputError: an argument or a setting is invalid; all errors at once.
         SchemaError: this package itself cannot be loaded.
-        Conflict: the store is already open in this process, or an address is in use.
+        Conflict: the store is already open in this process; an address is in use; or ``path`` is missing, and this
+            program has used another store than the default one.
         Unavailable: the store cannot be opened, or an actor or a server does not start. Nothing keeps running.
     """
     start_server = None
@@ -96,7 +96,7 @@ class Packages:
     """The packages of this process, each found by its name as an attribute.
 
     One workload manager runs for all of them. The first ``start()`` of any package starts it, with every package that
-    is installed or was added by then.
+    is installed or was added by then. Without arguments, it also finds one that was started in another way.
     """
 
     def __init__(self) -> None:
@@ -138,29 +138,33 @@ class Packages:
 
     def start(self, name: str, path: str | Path | None = None, **options: Any) -> WorkloadManager:  # noqa: ANN401
         """Start the workload manager for a package, or return the one that runs; see `Package.start`."""
+        is_bare = path is None and not options
+        if is_bare and (handle := find_running(self._handle)):  # no lock, as a start or a stop can wait for the caller
+            return _check_package(handle, name)
+        if (caller := find_caller()) and not (caller.has_started.is_set() and caller.handle.running):
+            raise Conflict("this package is starting or stopping; call start() without arguments for its handle")
         with self._lock:
-            if path is None and not options and not self._running:
+            if is_bare and not self._running and not find_inherited(self._handle):
                 self._start_in_3bot()
-            running = self._running
+            running = find_running(self._handle) if is_bare else self._running
             if running and not self._was_started_with(path, options):
                 raise Conflict("the workload manager is already running; stop it before a start with other options")
-            handle = running or self._start_new(path, options)
-            record = handle.packages.get(name)
-            if record is None:
-                raise Conflict(f'"{name}" was added after the start: call package.{name}.stop(), then start()')
-            if record.status is PackageStatus.FAILED:
-                if not running:
-                    handle.stop()
-                raise Unavailable(f'the package "{name}" does not run ({record.stage}): {record.reason}')
-            return handle
+            if running:
+                return _check_package(running, name)
+            self._handle = self._start_new(path, options)
+            try:
+                return _check_package(self._handle, name)
+            except Unavailable:
+                self._handle.stop()
+                raise
 
     def get_handle(self, name: str) -> WorkloadManager:
         """Return the workload manager in which a package runs; see `Package.get_handle`."""
-        with self._lock:
-            if self._running is None:
-                reason = read_outage() or "no workload manager runs in this process"
-                raise Unavailable(reason)
-            return self.start(name)
+        handle = find_running(self._handle)
+        if handle is None:
+            advice = "call start() instead" if find_inherited(self._handle) else "call start() with your store first"
+            raise Unavailable(read_outage() or f"no workload manager runs in this process; {advice}")
+        return _check_package(handle, name)
 
     def stop(self) -> None:
         """Stop the workload manager, if it runs."""
@@ -171,8 +175,6 @@ class Packages:
 
     def _start_in_3bot(self) -> None:
         """Start the workload manager of the 3Bot that this process runs, so that no neighbour gets another store."""
-        if self._handle is not None and runs_in_parent(self._handle):
-            return
         if added := find_added_package():
             added.start()
             if self._running is None:
@@ -180,16 +182,13 @@ class Packages:
 
     def _start_new(self, path: str | Path | None, options: dict[str, Any]) -> WorkloadManager:
         """Start a workload manager. Without arguments, a forked process uses those of its parent."""
-        arguments = {"path": path, **options}
-        if path is None and not options and self._handle is not None and runs_in_parent(self._handle):
-            arguments = {**self._arguments, "gedis": None, "http": None}  # the parent has the ports
-            if str(arguments["path"]) == MEMORY:
-                message = "the parent process has its store in memory, which a forked process cannot share"
-                raise Conflict(f'{message}; start the parent on a folder, or call start("{MEMORY}") for an empty store')
-        folders = folders_of(arguments.pop("packages", ()))
-        self._handle = start(packages=[*self._added, *folders], **arguments)
-        self._arguments = _resolve_paths({**arguments, "packages": folders})
-        return self._handle
+        if path is None and not options and (inherited := find_inherited(self._handle)):
+            return inherited.start_again()
+        folders = folders_of(options.get("packages", ()))
+        others = {name: value for name, value in options.items() if name != "packages"}
+        handle = start(path, packages=[*self._added, *folders], **others)
+        self._arguments = _resolve_paths({**options, "path": path, "packages": folders})
+        return handle
 
     def _was_started_with(self, path: str | Path | None, options: dict[str, Any]) -> bool:
         """Return whether the last start had each of these arguments, as when a notebook runs a cell again."""
@@ -197,16 +196,28 @@ class Packages:
         return all(self._arguments.get(name) == value for name, value in given.items())
 
     def _records(self) -> Records:
-        with self._lock:
-            records = Records.of(self._added)
-            handle = self._running  # read once, because another thread can stop it
-            for record in handle.packages.values() if handle else ():
+        records = Records.of(self._added.copy())
+        caller = find_caller()
+        handle = caller.handle if caller else self._running
+        for each in [handle] if handle else [instance.handle for instance in list_running()]:
+            for record in list(each.packages.values()):
                 records.keep(record)
-            return records
+        return records
 
     @property
     def _running(self) -> WorkloadManager | None:
-        return self._handle if self._handle is not None and self._handle.running else None
+        handle = self._handle  # read once, because another thread can stop it
+        return handle if handle is not None and handle.running else None
+
+
+def _check_package(handle: WorkloadManager, name: str) -> WorkloadManager:
+    """Return a handle, unless it lacks a package."""
+    record = handle.packages.get(name)
+    if record is None:
+        raise Conflict(f'"{name}" was added after the start: stop the workload manager, and start it again')
+    if record.status is PackageStatus.FAILED:
+        raise Unavailable(f'the package "{name}" does not run ({record.stage}): {record.reason}')
+    return handle
 
 
 def _resolve_paths(arguments: dict[str, Any]) -> dict[str, Any]:
@@ -216,10 +227,7 @@ def _resolve_paths(arguments: dict[str, Any]) -> dict[str, Any]:
     if isinstance(path, str | Path) and is_folder(path):
         resolved["path"] = folder_at(path)
     if "packages" in arguments:
-        resolved["packages"] = []
-        for folder in folders_of(arguments["packages"]):
-            with suppress(InputError):  # this package does not run
-                resolved["packages"].append(folder_at(folder))
+        resolved["packages"] = resolve_folders(folders_of(arguments["packages"]))
     return resolved
 
 
@@ -249,7 +257,8 @@ class Package:
             options: the other arguments of `workloadmanager.start`.
 
         Raises:
-            Conflict: it runs already with other arguments, or this package was added after its start.
+            Conflict: it runs already with other arguments; this package was added after its start; or ``path`` is
+                missing, and this program has another store than the default one, or runs several.
             Unavailable: this package does not run; the message says why.
             WorkloadManagerError: whatever `workloadmanager.start` raises.
         """
@@ -259,7 +268,7 @@ class Package:
         """Return the handle of the workload manager that runs in this process. Unlike `start`, this never starts one.
 
         Raises:
-            Conflict: this package was added after its start.
+            Conflict: this package was added after its start, or several run and nothing says which is meant.
             Unavailable: none runs, or this package does not; the message says why.
         """
         return self._packages.get_handle(self._name)

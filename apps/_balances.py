@@ -59,7 +59,7 @@ class Transfer:
 def draft_transfer(manager: Manager, customer_tid: int, farm: str, amount: str = "") -> Transfer:
     """Return how a customer pays into her balance at a farm. Raise `Conflict` if the farm offers none."""
     entry = manager.directory.get_farm(drafts.farm_of(manager, farm))
-    listed = ask_for_balances(manager, farmer_tid=entry.threebot_id, customer_tid=customer_tid)
+    listed = manager.balances_list(farmer_tid=entry.threebot_id, customer_tid=customer_tid)
     terms = manager.farms_terms(farm_id=entry.id)
     if not (terms.prepaid and terms.currency):
         raise Conflict(f"farm {entry.name} offers no balances; pay each of its bills, or ask its farmer")
@@ -117,9 +117,9 @@ def _find_customer(manager: Manager, farmer_tid: int, text: str) -> tuple[int, B
     """Return the id of a customer, and her balances at a farmer."""
     if not is_reference(text):
         tid = drafts.user_of(manager, text.strip())
-        return tid, ask_for_balances(manager, farmer_tid=farmer_tid, customer_tid=tid)
+        return tid, manager.balances_list(farmer_tid=farmer_tid, customer_tid=tid)
     reference, tid = read_reference(text, "customer")
-    listed = ask_for_balances(manager, farmer_tid=farmer_tid, customer_tid=tid)
+    listed = manager.balances_list(farmer_tid=farmer_tid, customer_tid=tid)
     if listed.reference != reference:
         raise NotFound("nobody at this grid has this reference; give the customer's name", path="customer")
     return tid, listed
@@ -136,32 +136,9 @@ def _read_money(text: str, usual_currency: str) -> tuple[str, str]:
     return f"{scale_amount(plain, currency, digits):f}", currency
 
 
-def ask_for_balances(
-    calls: CallMethods,
-    *,
-    farmer_tid: int = 0,
-    customer_tid: int = 0,
-    entries: bool = False,
-    cursor: str = "",
-    limit: int = 0,
-) -> BalanceList:
-    """Call `balances_list`, and say so if the server lacks it."""
-    try:
-        return calls.balances_list(
-            farmer_tid=farmer_tid, customer_tid=customer_tid, entries=entries, cursor=cursor, limit=limit
-        )
-    except NotFound as error:
-        raise Conflict("this server has no balances; its operator has to upgrade it") from error
-
-
 def list_balances(calls: CallMethods, *, farmer_tid: int = 0, customer_tid: int = 0) -> list[Balance]:
-    """Return the balances of all pages."""
-    balances = list[Balance]()
-    cursor = ""
-    while page := ask_for_balances(calls, farmer_tid=farmer_tid, customer_tid=customer_tid, cursor=cursor).balances:
-        balances += page
-        cursor = page[-1].balance_id
-    return balances
+    """Return the balances that the caller may read."""
+    return calls.balances_list(farmer_tid=farmer_tid, customer_tid=customer_tid).balances
 
 
 def describe_reach(balance: Balance) -> str:
@@ -198,5 +175,5 @@ STATEMENT: Mapping[str, Callable[[StatementLine], str]] = {
 
 def read_statement(calls: CallMethods, farmer_tid: int, customer_tid: int) -> list[StatementLine]:
     """Return the entries of a customer's balances at a farmer."""
-    listed = ask_for_balances(calls, farmer_tid=farmer_tid, customer_tid=customer_tid, entries=True)
+    listed = calls.balances_list(farmer_tid=farmer_tid, customer_tid=customer_tid, entries=True)
     return [StatementLine(balance, entry) for balance in listed.balances for entry in balance.entries]

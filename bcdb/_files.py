@@ -7,6 +7,8 @@ import logging
 import os
 import re
 import shutil
+import struct
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -28,6 +30,7 @@ DATA_FILE = "data.mdb"  # the file of a store's directory that holds everything
 LOCK_FILE = "lock.mdb"  # the file beside it with LMDB's locks
 METADATA_FILE = "backup.json"  # the file beside it in a backup
 _UNFINISHED = "unfinished"
+_FLOCK = struct.Struct("hhqqi0q")  # type, whence, start, length and process id
 
 _log = logging.getLogger(__name__)
 
@@ -113,6 +116,30 @@ def locked(directory: Path, *, exclusive: bool = False, timeout: float = float("
     finally:
         if os.getpid() == process_id:  # a forked child would release the lock of its parent
             fcntl.flock(descriptor, fcntl.LOCK_UN)  # gevent closes a directory only later
+        os.close(descriptor)
+
+
+@contextmanager
+def holding_lmdb_locks(directory: Path) -> Iterator[None]:
+    """Keep LMDB's locks for a block, even if this process opens and closes ``lock.mdb``, as a copy of the folder does.
+
+    They are POSIX locks, which end when the process closes any descriptor of the file. Other processes would then take
+    our readers for dead, and reuse their pages. So hold the same bytes with locks of a descriptor, which Linux has.
+    LMDB has to have begun a read before.
+    """
+    if sys.platform != "linux":
+        yield
+        return
+    descriptor = os.open(directory / LOCK_FILE, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
+    process_id = os.getpid()
+    try:
+        for position in (0, process_id):  # "the store is open", and "this process lives"
+            fcntl.lockf(descriptor, fcntl.LOCK_SH, 1, position)  # an exclusive one of LMDB would be in the way
+            fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, _FLOCK.pack(fcntl.F_RDLCK, os.SEEK_SET, position, 1, 0))
+        yield
+    finally:
+        if os.getpid() == process_id:  # a child that has just been forked can still have the descriptor
+            fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, _FLOCK.pack(fcntl.F_UNLCK, os.SEEK_SET, 0, 0, 0))
         os.close(descriptor)
 
 

@@ -9,7 +9,7 @@ from shlex import quote
 from typing import BinaryIO, NotRequired, TypedDict
 
 from ..common.private_files import new_private_file, read_private, replace_private_file
-from ..common.text_files import text_of
+from ..common.text_files import read_bounded, text_of
 from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
 from ._lazy import bcdb
 
@@ -26,8 +26,9 @@ def find_server_configuration() -> Path | None:
 
 def read_text(file: str) -> str:
     """Return the text of a file, in any encoding of Unicode."""
+    source = "stdin" if file == STANDARD else file
     with open_input(file) as stream:
-        return text_of(stream.read(), "stdin" if file == STANDARD else file)
+        return text_of(read_bounded(stream, source), source)
 
 
 @contextmanager

@@ -32,8 +32,14 @@ REGISTRY.add_later(add_replies)
 REGISTRY.add_later(_add_calls)
 
 _OWN_READS = {"auth.whoami", "system.ping", "system.api_meta", "system.health", "system.metrics"}
-_LISTS = {"reservation_list": "reservations", "nodes_list": "nodes", "farms_list": "farms", "users_list": "users"}
-"""The calls that return lists sorted by id, with the field of the reply."""
+_LISTS = {
+    "reservation_list": ("reservations", "id"),
+    "nodes_list": ("nodes", "node_id"),
+    "farms_list": ("farms", "id"),
+    "users_list": ("users", "id"),
+    "balances_list": ("balances", "balance_id"),
+}
+"""The calls that return sorted lists, with the field of the reply, and that by which its entries are sorted."""
 
 _UNKNOWN = re.compile("is (no|not an) argument of")  # as servers of each version say it
 
@@ -97,13 +103,13 @@ async def read_pages(name: str, arguments: Mapping[str, Any], read_page: ReadPag
     reply = page = await read_page(arguments)
     if name not in _LISTS:
         return reply
-    field = _LISTS[name]
+    field, key = _LISTS[name]
     limit = _number(arguments, "limit")
     step = -1 if arguments.get("order") == "newest" else 1
     entries = getattr(reply, field)
     while getattr(page, field) and not 0 < limit <= len(entries):  # only an empty page is the end
-        last = entries[-1]
-        cursor = last.node_id if name == "nodes_list" else last.id + step
+        last = getattr(entries[-1], key)
+        cursor = last if isinstance(last, str) else last + step
         page = await read_page({**arguments, "cursor": cursor, "limit": max(0, limit - len(entries))})
         entries += getattr(page, field)
         if arguments.get("status"):

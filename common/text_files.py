@@ -4,8 +4,12 @@ import io
 import re
 from collections.abc import Iterable
 from json import detect_encoding
+from pathlib import Path
+from typing import IO
 
 from ..errors import InputError, Problem, printable
+
+MAX_TEXT_BYTES = 32 * 2**20
 
 _UNSEEN = {
     "\xa0": "a no-break space, as in text copied from a web page",
@@ -15,6 +19,21 @@ _UNSEEN = {
 """Characters that are easy to overlook in a line with an error."""
 _FORMULA = re.compile(r"^(?=[=+@-])(?!-[0-9]+(?:\.[0-9]+)?\Z)")  # a negative number is none
 _INNER_FORMULA = r"""(?=['" ]*[=+@-])"""  # after a semicolon
+
+
+def read_bounded(stream: IO[bytes], source: str) -> bytes:
+    """Return all of a file that people write. Refuse a far larger one, before it fills the memory."""
+    data = stream.read(MAX_TEXT_BYTES + 1)
+    if len(data) > MAX_TEXT_BYTES:
+        message = f"is larger than {MAX_TEXT_BYTES // 2**20} MiB, the maximum for a text file; is it the right file?"
+        raise InputError.of([Problem(message, source=source)])
+    return data
+
+
+def read_small_file(path: Path) -> bytes:
+    """Do as `read_bounded` does, for a path."""
+    with path.open("rb") as stream:
+        return read_bounded(stream, str(path))
 
 
 def text_of(data: bytes, source: str) -> str:

@@ -46,7 +46,8 @@ class Earnings(NamedTuple):
         cls, calls: CallMethods, farm_id: int, *, with_payments: bool, since: int = 0, until: int = 0
     ) -> "Earnings":
         """Read the months, and the payments if they are wanted. A time of 0 leaves the period open at that end."""
-        page = calls.farms_earnings(farm_id=farm_id, since=since, until=until, limit=0 if with_payments else 1)
+        few = 0 if with_payments else 1  # a cursor leaves out the deposits
+        page = calls.farms_earnings(farm_id=farm_id, since=since, until=until, cursor=few, limit=few)
         months = page.months
         held = page.held
         payments = list[EarningsPayment](page.deposits)

@@ -9,6 +9,7 @@ import re
 import sys
 import traceback
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
 from graphlib import CycleError, TopologicalSorter
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from pathlib import Path
@@ -27,7 +28,7 @@ from ._supervisor import ActorClass
 logger = logging.getLogger(__name__)
 
 _IMPORT_PREFIX = "threebot_package_"
-"""The prefix of the import names of packages that are not installed. Each start uses new names, to load new code."""
+"""The prefix of the import names of packages that the program cannot import. Each start uses new names."""
 _numbers = itertools.count(1)
 
 
@@ -58,6 +59,7 @@ class Loader:
         self.records = Records()
         self.packages: list[Loaded] = []  # each after those that it needs; this package is the first
         self._attributes = attributes  # of the handle
+        self._own_modules: set[str] = set()  # those that only this has imported; the next start loads their code anew
         self._owners: dict[str, str] = {}  # the packages of the models, by url
         self.records.found(own)
         self.own_model_urls = self._add_models(own)
@@ -75,9 +77,15 @@ class Loader:
                 logger.error("the package %s", record)
 
     def unload(self) -> None:
-        """Remove the modules of the packages that are not installed."""
+        """Remove the modules of the packages that are neither installed, nor imported by the program itself."""
         for loaded in self.packages:
-            _remove_modules(loaded.manifest)
+            self._remove_modules(loaded.manifest)
+
+    def _remove_modules(self, manifest: Manifest) -> None:
+        """Do so for one package. Running code keeps its references."""
+        if manifest.module in self._own_modules:
+            for name in [name for name in list(sys.modules) if f"{name}.".startswith(f"{manifest.module}.")]:
+                del sys.modules[name]
 
     def _in_order(self, manifests: dict[str, Manifest]) -> list[Manifest]:
         """Sort manifests so that each comes after those that it needs. Packages in a circular dependency fail."""
@@ -94,7 +102,10 @@ class Loader:
     def _load(self, manifest: Manifest, start: Callable[[Loaded], None]) -> None:
         """Load a package, or record the stage at which it failed."""
         if not manifest.module:
-            manifest = manifest._replace(module=f"{_IMPORT_PREFIX}{manifest.name}_{next(_numbers)}")
+            module = _find_import_name(manifest.root) or f"{_IMPORT_PREFIX}{manifest.name}_{next(_numbers)}"
+            manifest = manifest._replace(module=module)
+            if module not in sys.modules:
+                self._own_modules.add(module)
         stage = Stage.MANIFEST
         try:
             with self.registry.all_or_nothing():
@@ -104,13 +115,13 @@ class Loader:
                 stage = Stage.MODELS
                 model_urls = self._add_models(manifest)
                 stage = Stage.ACTORS
-                _make_importable(manifest)
+                _import_package(manifest)
                 loaded = Loaded(manifest, _actors_of(manifest), model_urls)
                 self._check_names(loaded)
                 stage = Stage.START
                 start(loaded)
         except BaseException as error:
-            _remove_modules(manifest)
+            self._remove_modules(manifest)
             if isinstance(error, KeyboardInterrupt):
                 raise
             self.records.fail(manifest.name, manifest.root, stage, _error_of(error, manifest.root), manifest.version)
@@ -187,26 +198,33 @@ def _missing_distributions(manifest: Manifest) -> Iterator[Problem]:
             yield Problem(f"it needs {need}, {why}", f"requires.python[{position}]")
 
 
-def _make_importable(manifest: Manifest) -> None:
-    """Make a package importable if it is not installed, without changing `sys.path`."""
+def _find_import_name(root: Path) -> str:
+    """Return the name by which the program imports a folder, if it can. So a patch in a test reaches the package."""
+    importlib.invalidate_caches()  # the folder may be new
+    if not root.name.isidentifier():
+        return ""
+    for name in (*(each for each in list(sys.modules) if each.endswith(f".{root.name}")), root.name):
+        with suppress(ImportError, ValueError, KeyError, OSError):  # of a module that is only a stand-in
+            spec = importlib.util.find_spec(name)
+            folders = spec.submodule_search_locations if spec else None
+            if {Path(folder).resolve() for folder in folders or ()} == {root.resolve()}:
+                return name
+    return ""
+
+
+def _import_package(manifest: Manifest) -> None:
+    """Import a package, without changing `sys.path`."""
     name = manifest.module
     init_file = manifest.root / "__init__.py"
     if not name.startswith(_IMPORT_PREFIX):
+        importlib.import_module(name)
         return
-    importlib.invalidate_caches()  # the folder may be new
     loader = SourceFileLoader(name, str(init_file)) if init_file.is_file() else None
     spec = ModuleSpec(name, loader, origin=str(init_file), is_package=True)
     spec.submodule_search_locations = [str(manifest.root)]
     sys.modules[name] = importlib.util.module_from_spec(spec)
     if loader is not None:
         loader.exec_module(sys.modules[name])
-
-
-def _remove_modules(manifest: Manifest) -> None:
-    """Remove the modules of a package that is not installed. Running code keeps its references."""
-    if manifest.module.startswith(_IMPORT_PREFIX):
-        for name in [name for name in sys.modules if f"{name}.".startswith(f"{manifest.module}.")]:
-            del sys.modules[name]
 
 
 def _actors_of(manifest: Manifest) -> dict[str, ActorClass]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from .calls import CallMethods
 from .documents import FarmEntry, NodeEntry, UserEntry
@@ -75,6 +75,9 @@ class Manager(CallMethods, Protocol):
     @property
     def registry(self) -> Registry:
         """The schemas of models and calls."""
+
+    async def acall(self, name: str, /, *positional: object, **arguments: Any) -> Any:  # noqa: ANN401 - the call's own
+        """Make a call from a coroutine, without blocking its event loop."""
 
 
 class CallProxy(CallMethods):

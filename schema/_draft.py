@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from ..common.text_files import text_of, unseen_near
+from ..common.text_files import read_bounded, text_of, unseen_near
 from ..errors import InputError, Problem, SchemaError
 from ._conversion import field_name
 
@@ -77,7 +77,8 @@ def read_folder(folder: Traversable | Path) -> tuple[list[tuple[str, str]], list
             if isinstance(file, Path) and file.exists() and not file.is_file():  # such as a pipe, which may never end
                 problems.append(Problem("is not a regular file", source=name))
             else:
-                texts.append((text_of(file.read_bytes(), name), name))
+                with file.open("rb") as stream:
+                    texts.append((text_of(read_bounded(stream, name), name), name))
         except OSError as error:
             problems.append(Problem(f"cannot be read: {error.strerror}", source=name))
         except InputError as error:

@@ -273,17 +273,22 @@ ID = Kind("id", _NUMBER, UNSET, _int_in(0, NOT_SET_64), "a whole number", UNSET)
 class Enumeration(enum.IntEnum):
     """A value of an ``(E)`` property; its number is its position in the schema's list, from 0.
 
-    ``str()`` is the name. The value equals its number and its name, ignoring case. Its hash is that of the number, so
-    it finds keys of a dictionary that are numbers, not names.
+    ``str()`` is the name. The value equals its number and its name, ignoring case. In a set or as a key, it is found by
+    its name alone, as the schema spells it. Each value is true, also the first.
     """
 
     def __eq__(self, other: object) -> bool:
-        if isinstance(other, str):
-            return self._name_.casefold() == other.strip().casefold()
+        if isinstance(other, str | Enumeration):
+            return self._name_.casefold() == str(other).strip().casefold()
         return int.__eq__(self, other) if isinstance(other, int) else NotImplemented
 
     __ne__ = object.__ne__  # the opposite of `__eq__`, which that of `int` is not
-    __hash__ = int.__hash__
+
+    def __hash__(self) -> int:
+        return hash(self._name_)
+
+    def __bool__(self) -> bool:
+        return True
 
     def __str__(self) -> str:
         return self._name_

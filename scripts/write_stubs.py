@@ -59,9 +59,9 @@ the list ``options`` needs.
 PARTIAL = "TypedDict, total=False"
 
 WIDER_ARGUMENTS = {
-    ("reservation_list", "state"): "str | int | Sequence[str | int]",
-    ("reservation_list", "epoch"): "float | date",
-    ("workloads_list", "epoch"): "float | date",
+    ("reservation_list", "state"): "str | int | Sequence[str | int] | AbstractSet[str | int]",
+    ("reservation_list", "epoch"): "float | date | str",
+    ("workloads_list", "epoch"): "float | date | str",
     ("workload_deleted", "workload_id"): "str | int",
 }
 """The arguments that their actor accepts in more forms than its ``in`` block declares."""
@@ -111,7 +111,8 @@ def render_calls(registry: Registry) -> Iterator[str]:
     """Yield the parts of ``calls.pyi``."""
     yield '"""The arguments and the reply of each call. `make stubs` writes this file from the actors."""'
     yield (
-        "from collections.abc import Mapping, Sequence\nfrom datetime import date\n"
+        "from collections.abc import Mapping, Sequence\nfrom collections.abc import Set as AbstractSet\n"
+        "from datetime import date\n"
         "from typing import Any, Literal, Protocol, overload"
     )
     yield "from . import documents, replies"

@@ -30,7 +30,7 @@ STOP_TIMEOUT = 10
 """Seconds for the commands and requests in progress to finish when the server stops."""
 
 MAX_NAME_LENGTH = 255
-PAGED = frozenset({"reservation_list", "workloads_list", "nodes_list", "farms_list", "users_list"})
+PAGED = frozenset({"reservation_list", "workloads_list", "nodes_list", "farms_list", "users_list", "balances_list"})
 """The calls whose replies are pages of a list."""
 MORE = {"more": True}
 """What a reply has beside its fields if the server has ended its list early (``docs/reference/lists.md``)."""

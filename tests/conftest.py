@@ -89,6 +89,15 @@ def _no_actor_is_left_behind():
     assert not left, f"still running: {', '.join(map(str, left))}"
 
 
+@pytest.fixture
+def new_program(monkeypatch, tmp_path):
+    """Let this process forget the stores and workload managers of other tests, as a new program knows none."""
+    monkeypatch.setattr("workloadmanager.host._instances._instances", [])
+    monkeypatch.setattr("workloadmanager.host._instances._stores", [])
+    monkeypatch.setattr("workloadmanager.host._instances._Marker._path", tmp_path / "stores")
+    monkeypatch.setattr("workloadmanager.host._instances._marker._writer", 0)
+
+
 @pytest.fixture(scope="module")
 def world():
     """People, farms and nodes on a workload manager that the tests of a module share."""

@@ -4,13 +4,14 @@
 and ``launcher.py``.
 """
 
+from typing import TYPE_CHECKING
+
+from ..common.lazy_names import import_on_use
 from ..directory import Directory, Phonebook
 from ..host import Calls as Calls  # "as" marks the types of attributes, which the reference does not list
 from ..host import (
-    Check,
     Event,
     EventsMissed,
-    Health,
     PackageContext,
     PackageRecord,
     PackageStatus,
@@ -19,8 +20,13 @@ from ..host import (
     WorkloadManager,
     default_path,
 )
-from ..host import State as State
 from ..launcher import J, Package, Packages, j, package, start
+
+if TYPE_CHECKING:
+    from ..host import Check, Health
+    from ..host import State as State
+else:
+    __getattr__, __dir__ = import_on_use(__name__, {"..host": ["Check", "Health", "State"]})
 
 __all__ = [
     "Check",

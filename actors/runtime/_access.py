@@ -2,6 +2,7 @@
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from enum import StrEnum
 from time import perf_counter
 from typing import Any, NamedTuple
@@ -14,7 +15,7 @@ from ...models import FOLDER
 from ...rules import Case, Purpose, signers_of, with_fields, without_logs, without_secrets
 from ...rules.reservation._reports import without_reasons
 from ...schema import Block, Blocks, Reference, Registry, Schema, read_blocks
-from ...schema._conversion import to_unix_time
+from ...schema._conversion import Conversion, Refusal, read_date, to_unix_time
 
 OWN_NAMESPACE = "tfgrid.workloadmanager"
 
@@ -67,11 +68,15 @@ def name_arguments(
     return {**arguments, **named}
 
 
-def convert_epoch(arguments: Mapping[str, Any]) -> Mapping[str, Any]:
+def convert_epoch(arguments: Mapping[str, Any], clock: Callable[[], int] | None = None) -> Mapping[str, Any]:
     """Return the arguments of a list with ``epoch`` in whole seconds. Its type is ``(I)``, which takes no dates."""
     if "epoch" not in arguments:
         return arguments
-    return {**arguments, "epoch": to_unix_time(arguments["epoch"])}
+    epoch = arguments["epoch"]
+    if isinstance(epoch, str) and epoch.strip():
+        with suppress(Refusal):  # which the schema reports
+            epoch = read_date(epoch, Conversion(clock=clock))
+    return {**arguments, "epoch": to_unix_time(epoch)}
 
 
 def larger_reply(call: str, arguments: Mapping[str, object]) -> str:

@@ -20,7 +20,7 @@ COMPARE = "compare_payments"  # a farmer's task after a restore of the server; i
 OUTAGE = "outage"  # a customer's task: to ask the farmer about an offline node, or to go elsewhere
 _AVAILABILITY = "node_availability"  # a collection of the directory
 _NODES_PER_SECOND = 200  # the table is reused for one second for each this many nodes
-_MAX_RESERVATIONS = 100
+_MAX_RESERVATIONS = 101  # one more than a reply lists, which then says that it leaves some out
 
 _decode = msgspec.msgpack.Decoder(Availability).decode
 

@@ -42,10 +42,10 @@ class Page:
 
     @classmethod
     def of(cls, request: Request, limit: int, maximum: int = 0) -> Self:
-        """Return the page for a request, whose server learns if it leaves out entries that its caller has asked for."""
+        """Return the page for a request. Only a server ends it early, as at a ``maximum``, and it learns of that."""
         page = cls(limit, request.page_bytes)
-        page._limit = min(filter(None, (limit, maximum, request.page_entries)), default=0)
         if request.page_bytes:
+            page._limit = min(filter(None, (limit, maximum, request.page_entries)), default=0)
             page._cuts = request.cuts
         return page
 

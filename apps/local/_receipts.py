@@ -17,7 +17,7 @@ from ...models.calls import CallMethods
 from ...models.replies import BalanceList
 from ...rules.money._deposits import Deposit, read_deposit
 from ...rules.money._draws import BalanceKey
-from .._balances import StatementLine, ask_for_balances
+from .._balances import StatementLine
 
 
 class Receipt(msgspec.Struct, frozen=True):
@@ -86,7 +86,7 @@ def resend_receipts(calls: CallMethods, receipts: Iterable[Receipt]) -> Resent:
 
     @cache
     def look_up(farmer_tid: int, customer_tid: int) -> BalanceList:
-        return ask_for_balances(calls, farmer_tid=farmer_tid, customer_tid=customer_tid, entries=True)
+        return calls.balances_list(farmer_tid=farmer_tid, customer_tid=customer_tid, entries=True)
 
     resent = Resent([], [], [])
     openings = dict[BalanceKey, Receipt]()  # a deposit for each balance that the server lacks

@@ -6,13 +6,15 @@ import msgspec
 
 from ...errors import Conflict
 from ...schema import Property, is_secret
+from ...schema._conversion import Refusal
 from ...schema._property import read_property
 from ..tables._records import Key
-from ._layout import Layout
+from ._layout import Layout, is_unset
 
 Expressions: TypeAlias = dict[str, dict[str, str]]
 """For the url of each schema, the expression of each field, such as ``"new,paid" (E)``."""
 _Fields: TypeAlias = dict[str, dict[str, Property]]
+_EMPTY: tuple[object, ...] = (None, "", [], {})  # how people see a value that is not set
 
 
 class _Place(NamedTuple):
@@ -74,10 +76,8 @@ class Comparison:
                 continue
             if name not in data and _loses_default(before, field):
                 data[name] = before.default
-            if name in data and _stays_unset(data[name], before, field):
-                data[name] = field.kind.empty()
-            elif name in data:
-                self._check_value(data[name], before, field, place)
+            if name in data and before.expression != field.expression:
+                data[name] = self._carry_over(data[name], before, field, place)
             if field.reference:
                 inner = _Place(place.key, before.reference, field.reference, f"{place.prefix}{name}.", is_removed)
                 self._adapt_nested(data, field, inner)
@@ -92,17 +92,30 @@ class Comparison:
         if value:
             data[field.name] = value
 
-    def _check_value(self, value: Any, before: Property, field: Property, place: _Place) -> None:  # noqa: ANN401
-        """Refuse a value that people would read in another way. Only the model decides whether it is valid."""
-        if before.expression == field.expression or before.reference or field.reference:
-            return
+    def _carry_over(self, value: object, before: Property, field: Property, place: _Place) -> object:
+        """Return a value for its changed field. Refuse one that people or programs would read in another way."""
+        path = place.prefix + field.name
+        if before.choices and field.choices:
+            self._check_choice(value, before, field, place)
+        elif before.kind.name == field.kind.name:
+            return value
+        elif "O" in (before.kind.name, field.kind.name):
+            raise self._layout.refuse_type(place.key, path)
+        elif _show_value(before, value) in _EMPTY:
+            if not is_unset(field, field.kind.empty()):
+                advice = "undo that, and add a new field, or first give each object a value"
+                problem = f"has no value here, and a field of the type ({field.kind.name}) always has one"
+                raise Conflict(f"the stored object {place.key} of {self._layout.url} {problem}; {advice}", path=path)
+            return field.kind.empty()
+        elif before.reference or field.reference or not _reads_the_same(value, before, field):
+            raise self._layout.refuse_type(place.key, path)
+        return value
+
+    def _check_choice(self, value: object, before: Property, field: Property, place: _Place) -> None:
         path = place.prefix + field.name
         meaning = _show_value(before, value)
         later_meaning = _show_value(field, value)
-        if not (before.choices and field.choices):
-            if meaning != later_meaning:
-                raise self._layout.refuse_type(place.key, path)
-        elif later_meaning is msgspec.UNSET or str(meaning).casefold() != str(later_meaning).casefold():
+        if later_meaning is msgspec.UNSET or str(meaning).casefold() != str(later_meaning).casefold():
             fate = "be lost" if later_meaning is msgspec.UNSET else f"become '{later_meaning}'"
             change = f"has '{meaning}' here, which would {fate}"
             if any(map(is_secret, path.split("."))):
@@ -121,7 +134,7 @@ def _read_fields(expressions: Expressions) -> _Fields:
 def _loses_default(before: Property, field: Property) -> bool:
     """Return whether an object that is older than a field would get another value of it."""
     if before.kind.name != field.kind.name:
-        return False
+        return True
     if _corrects_first_name(before, field):
         return False
     return before.default != field.default or before.choices[:1] != field.choices[:1]
@@ -134,11 +147,12 @@ def _corrects_first_name(before: Property, field: Property) -> bool:
     return bool(earlier and later) and earlier[0] not in later and later[0] not in earlier
 
 
-def _stays_unset(value: object, before: Property, field: Property) -> bool:
-    """Return whether a value means "not set", and its field gets another type that can be empty, too."""
-    if before.kind.name == field.kind.name or before.reference or field.reference:
+def _reads_the_same(value: object, before: Property, field: Property) -> bool:
+    """Return whether another type takes a value as it is, without rounding or respelling it, and shows it alike."""
+    try:
+        return bool(field.kind.read_alone(value) == value and _show_value(before, value) == _show_value(field, value))
+    except Refusal:
         return False
-    return _show_value(before, value) is None and not _show_value(field, field.kind.unset)
 
 
 def _show_value(field: Property, value: object) -> object:

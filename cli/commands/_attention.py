@@ -83,6 +83,7 @@ def _reservations(actor: AttentionActor) -> str:
     return _first(actor.reservations, len(actor.reservations) if actor.nodes else actor.number)
 
 
+_EVERYBODY = 10**9
 COLUMNS: Sequence[Column[AttentionActor]] = (
     Column("", lambda actor: "!" if actor.urgent else ""),
     Column("who", _who, folds=True),
@@ -100,7 +101,7 @@ def attention(session: Session) -> None:
     volume that is nine tenths full, a node that takes more than ten minutes to report, or one that should run
     something and is offline.
     """
-    reply = session.manager.reservations_attention()
+    reply = session.manager.reservations_attention(limit=_EVERYBODY)
     empty = "The operator has to act." if reply.recovery else "Nobody has to act."
     session.rows(reply, reply.actors, columns=COLUMNS, empty=empty)
     if reply.recovery:

@@ -7,6 +7,7 @@ from urllib.parse import urlencode
 from msgspec.structs import replace
 from typer import Argument, Option
 
+from ...common.text_files import read_bounded
 from ...errors import InputError, WorkloadManagerError
 from ...key_files import KeyFile, key_of
 from .._command import NewFile, NoPassphrase, command
@@ -81,7 +82,7 @@ def import_key(session: Session, name: Name, file: Exported, *, no_passphrase: N
     """Import an exported key, which keeps its passphrase, or a seed of 64 hex digits, which gets a new one."""
     session.keyring().require_free(name)
     with open_input(file) as stream:
-        key = key_of(stream.read(), file)
+        key = key_of(read_bounded(stream, file), file)
     if key.created:
         session.keyring().add(replace(key, name=name))
     else:  # a seed, which has no date

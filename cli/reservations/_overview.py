@@ -95,7 +95,7 @@ def _list_app_columns(
 def describe_app(reply: ReservationWithStatus) -> str:
     """Return a sentence with the state of an app, and what is unusual about it."""
     label = apps.AppLabel.of(reply)
-    if reply.reservation.next_action in rules.SIGNING:
+    if int(reply.reservation.next_action) in rules.SIGNING:
         return as_sentence(printable(f"{label.with_name} {reply.status.summary}"))
     if not label.is_app:
         return describe_state(reply.reservation, reply)

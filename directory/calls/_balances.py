@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import suppress
 from decimal import Decimal
-from itertools import islice
 
 from ...actors import Access, Role, check_numbers, expire_due
 from ...actors.balances._book import (
@@ -19,7 +18,7 @@ from ...actors.balances._book import (
 from ...actors.balances._references import reference_of_customer
 from ...actors.transactions._accepting import spend_deposit
 from ...actors.transactions._changes import Cause
-from ...actors.transactions._reading import reading
+from ...actors.transactions._reading import Page, reading
 from ...bcdb import Filter, Reader, Transaction
 from ...common.words import count, date
 from ...errors import Conflict, InputError, NotFound, PermissionDenied
@@ -31,7 +30,8 @@ from .._phonebook import verify_signature
 from .._terms import TERMS, tariff_of
 from ._base import EntryCall
 
-_MAX_PAGE_SIZE = 200
+_MAX_PAGE_SIZE = 200  # of a server, as each balance needs a forecast
+_BALANCE_BYTES = 400
 
 
 class _BalanceCall(EntryCall):
@@ -145,7 +145,8 @@ def _is_new(reader: Reader, deposit: Deposit) -> bool:
 class BalancesList(_BalanceCall):
     """Return prepaid balances, and how long they last. A user gets those of which she is customer or farmer.
 
-    A page has at most 200. For the next one, set ``cursor`` to the last ``balance_id``, until a page is empty.
+    A server can return fewer than ``limit``, and then adds ``more``. For the next page, set ``cursor`` to the last
+    ``balance_id``.
 
     Errors: ``input`` for a negative number, or ``entries`` without a customer; ``permission`` for nodes.
 
@@ -154,7 +155,7 @@ class BalancesList(_BalanceCall):
     customer_tid = (I)   # only of this customer
     entries = (B)        # whether to add the deposits with their receipts, and the draws
     cursor = (S)         # only after this balance_id
-    limit = (I)          # the maximum number; 0 for 200
+    limit = (I)          # the maximum number; 0 for all
     ```
 
     ```out
@@ -178,9 +179,13 @@ class BalancesList(_BalanceCall):
                 if farmer_tid in (0, balance.key.farmer_tid) and customer_tid in (0, balance.key.customer_tid)
             )
             visible = (balance for balance in wanted if self._may_read(balance.key))
-            page = list(islice(visible, min(limit or _MAX_PAGE_SIZE, _MAX_PAGE_SIZE)))
-            rows = [self._format(reader, balance, with_entries=entries) for balance in page]
-        for row, balance in zip(rows, page, strict=True):
+            page = Page.of(self._request, limit, _MAX_PAGE_SIZE)
+            found = []
+            for balance in page.filled_from(visible):
+                found.append(balance)
+                page.take(1, _BALANCE_BYTES)
+            rows = [self._format(reader, balance, with_entries=entries) for balance in found]
+        for row, balance in zip(rows, found, strict=True):
             row["farmer"] = self._context.name_of(balance.key.farmer_tid)
             row["customer"] = self._context.name_of(balance.key.customer_tid)
         reference = ""

@@ -42,7 +42,7 @@ class FarmsEarnings(EntryCall):
     ```out
     months = (LO) !tfgrid.directory.farm.earnings.month.1       # oldest first
     payments = (LO) !tfgrid.directory.farm.earnings.payment.1   # by reservation id
-    deposits = (LO) !tfgrid.directory.farm.earnings.payment.1   # oldest first; only without cursor and limit
+    deposits = (LO) !tfgrid.directory.farm.earnings.payment.1   # oldest first; all of them, but only without cursor
     held = (LS)   # what is left of the balances with a deposit at this farm, for each currency, as 12.50 EUR
     ```
     """
@@ -56,7 +56,7 @@ class FarmsEarnings(EntryCall):
         with reading_ledger(self._context, farm_id, self._caller.tid) as ledger:
             months = list(_format_months(ledger, period))
             payments = self._fill_page(ledger, period, cursor, Page.of(self._request, limit))
-            receipts = [] if cursor or limit else _list_deposits(ledger, period)
+            receipts = [] if cursor else _list_deposits(ledger, period)
             held = _sum_held(ledger)
         deposits = list(map(self._format_deposit, receipts))
         reply = {"months": months, "payments": payments, "deposits": deposits, "held": held}

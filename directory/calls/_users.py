@@ -120,8 +120,8 @@ class UsersGet(_UserCall):
 class UsersList(_UserCall):
     """Return users, sorted by threebot id.
 
-    A page has at most 1000 users. For the next one, set ``cursor`` to the last threebot id + 1. Users and nodes do not
-    see the ``email`` of others.
+    A server can return fewer than ``limit``, and then adds ``more``. For the next page, set ``cursor`` to the last
+    threebot id + 1. Users and nodes do not see the ``email`` of others.
 
     Errors: ``input`` for a negative number; ``permission`` for a user or a node that gives ``email``.
 
@@ -129,7 +129,7 @@ class UsersList(_UserCall):
     name = (S)     # only with this name, ignoring case
     email = (S)    # only with this address, ignoring case
     cursor = (I)   # only with this threebot id or a higher one
-    limit = (I)    # the maximum number; 0 for 1000
+    limit = (I)    # the maximum number; 0 for all
     ```
 
     ```out

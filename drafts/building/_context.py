@@ -21,6 +21,7 @@ from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from ...common.paths import path_exists
+from ...common.text_files import read_small_file
 from ...errors import InputError, Unavailable
 from ...schema import brief
 from ..compose import Build
@@ -63,10 +64,11 @@ class BuildContext:
             if not (path_exists(self.folder) and self.folder.is_dir()):
                 raise InputError(f"there is no folder {brief(build.context)}")
             self.dockerfile = self._find_dockerfile()
-            self.instructions = Dockerfile(self.dockerfile.read_bytes())
+            self.instructions = Dockerfile(read_small_file(self.dockerfile))
             beside = Path(f"{self.dockerfile}.dockerignore")
             self._settings = [beside, *(self.folder / name for name in IGNORE_FILES)]
-            self._ignore_files = [IgnoreFile(path.name, path.read_bytes()) for path in self._settings if path.is_file()]
+            present = filter(Path.is_file, self._settings)
+            self._ignore_files = [IgnoreFile(path.name, read_small_file(path)) for path in present]
         except InputError as error:
             raise build.part.error(error.message) from error
         except (OSError, RuntimeError) as error:  # also links that make a loop

@@ -9,7 +9,7 @@ from ...errors import InputError, printable
 from ._folder import compose_file_in, folder_at
 from ._interpolation import Value
 from ._reader import LimitExceeded, Reader, read_switch
-from ._tree import Part
+from ._tree import MAX_FILE_SIZE, Part
 
 COMPOSE_FILE = "COMPOSE_FILE"
 _SEPARATOR = "COMPOSE_PATH_SEPARATOR"
@@ -83,4 +83,5 @@ def _may_name_files(env_file: Path, environ: Mapping[str, str]) -> bool:
         return False
     if environ.get(COMPOSE_FILE):
         return True
-    return COMPOSE_FILE.encode() in env_file.read_bytes().replace(b"\0", b"")  # also in UTF-16
+    with env_file.open("rb") as stream:
+        return COMPOSE_FILE.encode() in stream.read(MAX_FILE_SIZE).replace(b"\0", b"")  # also in UTF-16

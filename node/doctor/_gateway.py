@@ -9,7 +9,7 @@ from shutil import which
 
 from ...host import Check, State
 from ..gateway._caddy import FREE_PORTS, INSTALL, PORTS, find_caddy, is_own_address, port_problem, read_setup
-from ..gateway._caddy_log import CaddyLog
+from ..gateway._caddy_log import CaddyLog, advise_on_refusal, is_pause
 from ..gateway._caddyfile import GatewayOptions, adapt
 from ..gateway._certificates import find_expiring
 from ..gateway._dns import NoAnswer, look_up
@@ -38,9 +38,10 @@ def examine_gateway(node_folder: Path, options: GatewayOptions | None = None) ->
     yield _dns(options)
     for name, end in find_expiring(folder).items():
         sentence = f"the certificate of {name} was not renewed, and is valid until {end:%Y-%m-%d %H:%M} UTC"
+        advice = f"check its DNS record and TCP 80 and 443, and read {folder}/caddy/caddy.log"
         if reason := CaddyLog(folder / "caddy").find_refusal(name, since=0):
             sentence += f"; the authority says: {reason}"
-        advice = f"check its DNS record and TCP 80 and 443, and read {folder}/caddy/caddy.log"
+            advice = advise_on_refusal(reason) if is_pause(reason) else advice
         yield Check("certificate", WARNING, sentence, advice)
 
 

@@ -1,6 +1,7 @@
 """Reads from Caddy's log why a name has no certificate."""
 
 import os
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -16,6 +17,8 @@ _ADVICE = {
 }
 """What helps, by the type of an error in RFC 8555. Most others mean that the authority did not reach Caddy."""
 _MAX_REASON_LENGTH = 300  # characters
+_UNPAUSE_LINK = re.compile(r"https://[^\s\"']{1,100}/unpause\?[\w=.&%-]+")
+"""After many failures in a row, Let's Encrypt pauses a name until somebody opens such a link."""
 _BEGINNINGS = ("obtaining certificate", "renewing certificate")
 
 
@@ -49,7 +52,7 @@ class CaddyLog:
             for entry in _read_entries(self._file.read_bytes()):
                 status, _, reason = entry.error.partition(_ACME_ERROR)
                 if reason and entry.identifier == name and entry.ts >= since and "HTTP 5" not in status:
-                    latest = reason[:_MAX_REASON_LENGTH]
+                    latest = _shorten(reason)
         return latest
 
     def find_last_panic(self) -> float:
@@ -88,7 +91,21 @@ def _read_entries(lines: bytes) -> Iterator[_Entry]:
                 yield msgspec.json.decode(line, type=_Entry)
 
 
+def _shorten(reason: str) -> str:
+    """Cut a reason, but not the link that ends a pause."""
+    if link := _UNPAUSE_LINK.search(reason):
+        return f"{reason.partition(' ')[0]} - the name is paused until somebody opens {link[0]} in a browser"
+    return reason[:_MAX_REASON_LENGTH]
+
+
+def is_pause(reason: str) -> bool:
+    """Return whether a reason lasts until somebody opens its link."""
+    return bool(_UNPAUSE_LINK.search(reason))
+
+
 def advise_on_refusal(reason: str) -> str:
     """Return what to do about a reason of the authority, or about its silence."""
+    if is_pause(reason):
+        return "correct the DNS of the domain if it is wrong, and then open that link"
     known = (advice for kind, advice in _ADVICE.items() if reason.startswith(kind))
     return next(known, "open TCP 80 and 443 in the firewall of your provider")

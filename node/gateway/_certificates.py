@@ -7,10 +7,12 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from ._caddy import read_setup
+from ._caddy_log import CaddyLog
 from ._caddyfile import hosts_in
 
 _WARNING_TIME = timedelta(days=14)
-_WARNING_SHARE = 0.25  # of a short life; Caddy renews when a third is left
+_WARNING_SHARE = 0.25  # of a short life
+_RENEWAL_SHARE = 0.35  # Caddy renews when about a third is left
 
 
 def find_expiring(folder: Path) -> dict[str, datetime]:
@@ -25,12 +27,16 @@ def find_expiring(folder: Path) -> dict[str, datetime]:
 
 
 def find_near_end(folder: Path, name: str) -> datetime | None:
-    """Return when the certificate of a name ends, if it should have been renewed."""
+    """Return when the certificate of a name ends, if it should have been renewed, or the authority has refused that."""
     lives = list(_list_lives(folder / "caddy", name))
     if not lives:
         return None
     end, length = max(lives)
-    return end if end - datetime.now(UTC) < min(_WARNING_TIME, length * _WARNING_SHARE) else None
+    left = end - datetime.now(UTC)
+    if left < min(_WARNING_TIME, length * _WARNING_SHARE):
+        return end
+    is_due = left < length * _RENEWAL_SHARE
+    return end if is_due and CaddyLog(folder / "caddy").find_refusal(name, (end - length / 2).timestamp()) else None
 
 
 def _list_lives(home: Path, name: str) -> Iterator[tuple[datetime, timedelta]]:

@@ -26,6 +26,7 @@ from ...schema import brief
 from ..network._networks import NetworkManager
 from ..system._workload import LocalWorkload
 from ._caddy import REFUSAL_PAUSE, Caddy, accepts, is_own_address, names_folder
+from ._caddy_log import advise_on_refusal, is_pause
 from ._caddyfile import GatewayOptions
 from ._certificates import find_near_end
 from ._claims import Claim, Claims, Key
@@ -180,7 +181,8 @@ class Gateway:
 
     def _raise_if_refused(self, name: str) -> None:
         if reason := self._caddy.log.find_refusal(name, since=time.time() - REFUSAL_PAUSE):
-            advice = f"the gateway asks again after {REFUSAL_PAUSE / 60:g} minutes"
+            retry = f"the gateway asks again after {REFUSAL_PAUSE / 60:g} minutes"
+            advice = f"{advise_on_refusal(reason)}; {retry}" if is_pause(reason) else retry
             raise RuntimeError(f"{name} has no certificate yet, as the authority says: {reason}; {advice}")
 
     def _problem_of(self, route: Route, iprange: str) -> str:

@@ -5,17 +5,22 @@ them all at once, and so pass by a filter in the first.
 """
 
 import re
+import secrets
 import socket
 import threading
+import time
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import Path
 
 PROBE_INTERVAL = 3.0  # seconds
 
+_PORT = 53
 _ATTEMPTS = 2  # one lost datagram is no outage
 _TIMEOUT = 1.0  # seconds for each
-_ROOT_QUERY = bytes.fromhex("776d 0100 0001 0000 0000 0000 00 0002 0001")  # for the name servers of the root
+_HEADER = bytes.fromhex("776d 0100 0001 0000 0000 0000")  # of a recursive query with one question
+_PREFIX = secrets.token_hex(8)
+_NAME_LIFE = 10  # seconds for which a cache may answer, which spares its upstream
 _FAILURES = (2, 4, 5)  # SERVFAIL, NOTIMP and REFUSED, after which libc also asks the next server
 _MARKER = "had-names"  # in the node's folder
 _CHOICE = "nameserver"  # in the node's folder: the option that it last ran with, for the doctor
@@ -88,12 +93,14 @@ def choose_resolver(resolvers: Sequence[str], silent: Collection[str] = ()) -> s
 
 
 def is_working(resolver: str) -> bool:
-    """Ask a name server. This takes up to two seconds."""
+    """Ask a name server for a name that no cache has, and that no signed zone denies. This takes up to two seconds."""
+    label = f"{_PREFIX}{int(time.monotonic()) // _NAME_LIFE}".encode()
+    query = _HEADER + bytes([len(label)]) + label + b"\3com\0" + b"\0\1\0\1"  # its IPv4 address
     with suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as link:
         link.settimeout(_TIMEOUT)
-        link.connect((resolver, 53))
+        link.connect((resolver, _PORT))
         for _ in range(_ATTEMPTS):
-            link.send(_ROOT_QUERY)
+            link.send(query)
             with suppress(TimeoutError):
                 reply = link.recv(512)
                 return len(reply) > 3 and reply[3] & 0x0F not in _FAILURES

@@ -240,7 +240,7 @@ def _format_amount(resource: str, amount: float) -> str:
 
 def _make_disk_resources(disk_type: int, size: int) -> Resources:
     """Return the resources for ``size`` GiB on a type of disk: 0 is a hard disk, 1 an SSD."""
-    if disk_type:
+    if disk_type != 0:
         return Resources(ssd=_read_amount(size))
     return Resources(hdd=_read_amount(size))
 

@@ -45,7 +45,7 @@ NODE_WARNINGS = {
         "On the machine, sudo workloadmanager node doctor prints the fix.",
     ),
     "node_certificate": NodeWarning(
-        "A certificate of its gateway was not renewed, and ends within two weeks",
+        "A certificate of its gateway was not renewed",
         "On the machine, sudo workloadmanager node doctor prints the name and the reason.",
     ),
     "node_pool": NodeWarning(

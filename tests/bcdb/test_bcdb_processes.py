@@ -1,5 +1,6 @@
 """Stores and processes: two that share a store, one that forks, one that forgets to close, one that is killed."""
 
+import shutil
 import subprocess
 import sys
 
@@ -289,3 +290,22 @@ for _ in range(2):
         print(store.write(register), store.vitals().room.most >> 30)
 """
     assert run(program, str(tmp_path / "store")) == (0, "", "1 1\n2 1\n")
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems have no locks of a descriptor")
+def test_a_reader_keeps_its_pages_after_its_process_has_copied_the_folder(start, tmp_path):
+    writer = """
+with open_store(sys.argv[1]) as store:
+    for _ in range(20):
+        store.write(register)
+    print(store.vitals().room.readers)
+"""
+    with open_store(tmp_path / "store") as store:
+        store.write(register)
+        with store.read() as reader:
+            shutil.copytree(tmp_path / "store", tmp_path / "copy")
+            other = start(writer, tmp_path / "store")
+            assert int(other.stdout.readline()) == 2
+            assert reader.get(1).body == b"body"
+        assert count(store) == 21
+    open_store(tmp_path / "store").close()  # its own locks are not in its way

@@ -292,3 +292,24 @@ def test_the_figures_of_the_readme_are_those_of_the_page_on_performance():
     ]
     speed = (REPOSITORY / "README.md").read_text(encoding="utf-8").partition("## Speed")[2].partition("\n## ")[0]
     assert re.findall(r"[\d.]+ (?:%|times|ms|s)(?!\w)", speed) == figures
+
+
+GIVEN = {
+    "apps.md": "import workloadmanager; wm = workloadmanager.start(); key = workloadmanager.apps.read_key('key')",
+    "threebot.md": "import typing; j: typing.Any",
+}
+"""The names that a page takes for granted."""
+
+
+@pytest.mark.process
+def test_mypy_accepts_the_python_of_each_page(tmp_path):
+    for number, page in enumerate(page for page in PAGES if page.name != "errors.md"):  # which shows mistakes
+        source = re.findall(r"(?ms)^```python\n(.*?)^```$", page.read_text(encoding="utf-8"))
+        given = "import workloadmanager.apps; " + GIVEN.get(page.name, "")
+        if source:
+            (tmp_path / f"{page.stem}_{number}.py".replace("-", "_")).write_text("\n".join([given, *source]), "utf-8")
+    options = ["--check-untyped-defs", "--disable-error-code", "import-untyped"]
+    command = [sys.executable, "-m", "mypy", *options, "--cache-dir", REPOSITORY / ".mypy_cache/pages", "."]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (tmp_path / "README_0.py").exists()
+    assert done.returncode == 0, done.stdout + done.stderr

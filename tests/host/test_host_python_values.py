@@ -63,6 +63,7 @@ def test_an_argument_too_many_or_twice_is_refused(manager):
     [
         MIDNIGHT + 0.75,
         date(2027, 2, 1),
+        "2027-02-01",
         datetime(2027, 2, 1, 2, 0, 0, 5, tzinfo=timezone(timedelta(hours=2))),
         datetime.fromisoformat("2027-02-01T00:00"),
         *tomlkit.parse("day = 2027-02-01\ntime = 2027-02-01T00:00:00Z").values(),
@@ -99,3 +100,23 @@ def test_a_key_of_pynacl_signs_verifies_and_unseals_as_ours_does():
     assert signing.unseal(theirs, signing.seal(theirs, "secret")) == "secret"
     with pytest.raises(InputError, match=r"from_hex.*, not str$"):
         signing.sign(ours.seed_hex(), "farmer", **signed)
+
+
+def test_a_state_is_found_by_its_name_wherever_python_looks_for_it(manager, world):
+    state = register(manager, world).next_action
+    assert state
+    assert state in {"create", "pay"}
+    assert {"create": "waits for its customer"}[state]
+    assert state != world.bring("deploy").data_reservation.volumes[0].type == 0
+
+
+def test_states_can_be_a_set(manager, world):
+    wanted = {register(manager, world).id, world.bring("deploy").id}
+    assert wanted <= {found.id for found in manager.reservation_list(state={"create", 3}).reservations}
+
+
+@pytest.mark.parametrize(("name", "number"), [("error", 0), ("ok", 1), ("Deleted", 2)])
+def test_a_result_is_signed_with_the_state_that_it_is_sent_with(name, number):
+    key = signing.Key.generate()
+    assert signing.sign_result(key, state=name) == signing.sign_result(key, state=number)
+    assert signing.verify_result(key.public_key, signing.sign_result(key, state=number), state=name)

@@ -130,6 +130,7 @@ def test_every_setting_is_in_the_manifest_and_the_documentation_with_its_default
         assert f"| `{name}` | {shown} |" in page
 
 
+@pytest.mark.usefixtures("new_program")
 def test_the_usual_place_is_the_users_own_data(tmp_path, monkeypatch):
     """Without a path the store is where the platform keeps a user's data. A tilde is the user's home, as in a shell."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))

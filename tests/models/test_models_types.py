@@ -39,6 +39,13 @@ print(handle.workload_deleted(workload_id="1-1").next_action == "deleted")
 print(client.reservations_list(state=["deploy", 4], limit=None).reservations[0].id)
 print(client.reservation_register(reservation={"customer_tid": 1}).data_reservation.volumes)
 handle.subscribe(lambda event: isinstance(event, Event) and print(event.to_state, workloadmanager.__version__))
+print(handle.actors.reservation_get(1).json)
+print(handle.actors.workload_manager.reservation_list(state={"pay"}, epoch="+1d"))
+print(handle.actors["reservation_get"].ask({}), len(handle.actors))
+
+async def count(manager: Manager) -> int:
+    return len((await manager.acall("reservation_list")).reservations)
+
 alice = apps.Client(client, apps.read_key("alice.key"), on_event=print)
 print(alice.plan_up("compose.yaml", name="notes", backup="vault").apply().urls)
 """
@@ -49,6 +56,7 @@ TYPOS = {
     "handle.subscribe(lambda event: event.to_state)": "union-attr",
     "j.threebot.package.workloadmanager.start().reservation_lsit()": "attr-defined",
     "handle.reservation_gte(reservation_id=1)": "attr-defined",
+    "handle.actors.reservation_gte(1)": "attr-defined",
     "client.node_find()": "attr-defined",
     "client.nodes_find(farm=1)": "call-arg",
     "handle.sign_farmer(reservation_id=1, tid=2)": "call-arg",

@@ -8,6 +8,8 @@ import workloadmanager
 from workloadmanager.errors import Conflict, InputError, SchemaError, Unavailable
 from workloadmanager.threebot import J, Packages, j, package
 
+pytestmark = pytest.mark.usefixtures("new_program")
+
 VERSION = version("workloadmanager")
 
 

@@ -23,7 +23,7 @@ MAX_NODES = 8
 
 def calls_of(page: PageRequest) -> Manager:
     """Return the manager for the drafts of one page request."""
-    return _DraftManager(page)
+    return cast("Manager", _DraftManager(page))  # drafts need no `acall`
 
 
 class _FoundNodes(msgspec.Struct):

@@ -70,7 +70,7 @@ def print_logs(
     targets = {
         f"{printable(service.name):{width}} | ": Target(session, service.status.workload_id, key) for service in found
     }
-    if reply.reservation.next_action in rules.SIGNING:  # one refusal says it for all services
+    if int(reply.reservation.next_action) in rules.SIGNING:  # one refusal says it for all services
         next(iter(targets.values())).remote.require_deployed()
     errors = _follow_all(session, targets, request, write) if follow else _read_in_turn(targets, request, write)
     has_failed = False

@@ -134,6 +134,7 @@ def test_another_spelling_means_the_same(read, name, written, change):
     ("name", "written", "change", "said"),
     [
         ("order.yaml", "2028-01-31", "01/02/2028", 'write "1 February 2028" or "2 January 2028"'),
+        ("order.json", "2028-01-31", "3/4/2028", 'write "3 April 2028" or "4 March 2028"'),
         ("order.yaml", "2028-01-31", "31 February 2028", "is not a valid date"),
         ("order.yaml", "2028-01-31", "6m", 'write "6 minutes" or "6 months"'),
         ("order.yaml", "2028-01-31", "100 years", '"100 years" is too far away'),

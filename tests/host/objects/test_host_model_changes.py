@@ -98,7 +98,7 @@ def test_the_refusal_does_not_quote_a_secret_value(restart):
 
 @pytest.mark.parametrize(
     ("earlier", "value", "later"),
-    [("(I)", 1, '"a,b" (E)'), ('"a,b" (E)', "b", "(I)"), ("(I)", None, '"a,b" (E)'), ("(LI)", [5], "(LT)")],
+    [("(I)", 1, '"a,b" (E)'), ('"a,b" (E)', "b", "(I)"), ("(LI)", [5], "(LT)")],
 )
 def test_a_type_that_reads_the_same_number_in_another_way_is_refused(restart, earlier, value, later):
     save(restart(f"size = {earlier}"), size=value)
@@ -111,11 +111,30 @@ def test_a_wider_type_is_taken(restart, kind):
     assert restart(f"size** = ({kind})").count(size=5) == 1
 
 
-@pytest.mark.parametrize("kind", ["I64", "F"])
-def test_a_value_that_is_not_set_stays_so_in_a_wider_type(restart, kind):
+def test_a_value_that_is_not_set_stays_so_in_a_wider_type(restart):
     save(restart("size** = (I)"))
-    items = restart(f"size** = ({kind})")
-    assert items.get(1).size == items.new().size
+    assert restart("size** = (I64)").count(size=None) == 1
+
+
+def test_a_number_that_is_not_set_does_not_become_the_first_choice(restart):
+    save(restart("size = (I)"))
+    assert restart('size = "a,b" (E)').startswith(f"size: the stored object 1 of {ITEM} has no value here")
+
+
+def test_a_type_that_always_has_a_value_is_taken_only_once_each_object_has_one(restart):
+    save(restart("price = (I)"))
+    assert restart("price = (F)") == (
+        f"price: the stored object 1 of {ITEM} has no value here, and a field of the type (F) always has one; "
+        "undo that, and add a new field, or first give each object a value"
+    )
+    save(restart("price = (I)"), id=1, price=3)
+    assert restart("price = (F)").get(1).price == 3
+
+
+def test_an_object_from_before_a_field_keeps_its_default_in_a_wider_type(restart):
+    save(restart("name = (S)"), name="tea")
+    assert restart("name = (S)", "tax = 19 (I)").get(1).tax == 19
+    assert restart("name = (S)", "tax = 7.5 (F)").get(1).tax == 19
 
 
 def test_a_name_that_no_object_was_saved_with_can_be_corrected(restart):

@@ -11,8 +11,10 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 import workloadmanager
-from workloadmanager.bcdb import is_folder, open_store, restore_store
+from workloadmanager.bcdb import Model, is_folder, open_store, restore_store
+from workloadmanager.bcdb.objects._migration import migrating_models
 from workloadmanager.errors import Conflict, NotFound
+from workloadmanager.schema import Registry
 
 from .shops import ITEM, list_files, save, write_model
 
@@ -273,6 +275,7 @@ CORRECTED = ("new", "paid", "sent")
     markers=st.lists(st.sampled_from(["{}", "{}**"]), min_size=2, max_size=2),
     added=st.sampled_from([(), ("lost",)]),
 )
+@example(sizes=[None, 5], wider="I64", used={"piad"}, markers=("{}**", "{}**"), added=())
 @example(sizes=[None, 5], wider="F", used={"piad"}, markers=("{}**", "{}**"), added=())
 def test_a_harmless_change_is_taken_and_each_object_means_what_it_did(
     new_path, write_package, sizes, wider, used, markers, added
@@ -290,9 +293,107 @@ def test_a_harmless_change_is_taken_and_each_object_means_what_it_did(
             save(manager.model(ITEM), size=size, state=state)
     names = [old if old in used else new for old, new in zip(STATES, CORRECTED, strict=True)]
     with start(f"{later} = ({wider})", f'state** = "{",".join([*names, *added])}" (E)', "note = (S)") as manager:
+        if wider == "F" and None in sizes:
+            assert "has no value here" in manager.packages["shop"].reason
+            return
         assert manager.packages["shop"].reason == ""
         items = manager.model(ITEM)
         unset = items.new().size
         wanted = [(unset if size is None else size, state) for size, state in objects]
         assert [(item.size, str(item.state)) for item in items.find()] == wanted
         assert manager.store.check() == []
+
+
+PART = "tfgrid.shop.part.1"
+UUID = "0b8f2c3e-5d4a-4f6b-9a7c-1e2d3c4b5a69"
+TEXTS = ["", "5", "a", "Ann@Example.org", "ann@example.org", "localhost", "10.0.0.1", "10usd", "[1]", UUID]
+TYPES = {
+    "(I)": [0, 1, 5, 86400, -1],
+    "19 (I)": [0, 2**31 - 1],
+    "(I64)": [0, 5, 2**31 - 1, 2**53 + 1],
+    "(F)": [0, 0.5, 5],
+    "7.5 (F)": [0],
+    "(P)": [0, 0.5],
+    "(B)": [False, True],
+    "true (B)": [False],
+    "(N)": ["0", "5", "10 USD"],
+    "(T)": [5, 86400],
+    "(D)": [86400],
+    "(S)": TEXTS,
+    "a (S)": [""],
+    "(multiline)": ["a"],
+    "(bytes)": [b"a"],
+    "(email)": ["ann@example.org"],
+    "(u)": ["10.0.0.1"],
+    "(tel)": ["123456"],
+    "(ipaddr)": ["10.0.0.1"],
+    "10.0.0.9 (ipaddr)": ["10.0.0.1"],
+    "(iprange)": ["10.0.0.0/8"],
+    "(ipport)": [5],
+    '"a,b" (E)': ["a", "b"],
+    '"b,a,c" (E)': ["a", "c"],
+    "(dict)": [{"size": 1}],
+    "(json)": [5, [1], {"size": 1}, True],
+    "(LI)": [[5], [2**31 - 1]],
+    "[1] (LI)": [[]],
+    "(LI64)": [[2**53 + 1]],
+    "(LF)": [[0.5]],
+    "(LS)": [["5"], ["Ann@Example.org"]],
+    "(Lemail)": [["ann@example.org"]],
+    f"(O) !{PART}": [{"size": 1}],
+    f"(LO) !{PART}": [[{"size": 1}]],
+}
+"""Each type, some also with a default, and values of it."""
+OLDER = "saved before the field"
+STORED = [(earlier, value) for earlier, values in TYPES.items() for value in (OLDER, None, *values)]
+
+
+def open_version(store, expression):
+    """Return the objects of a model whose field ``size`` has an expression, or is missing."""
+    registry = Registry()
+    fields = ["name = (S)", expression and f"size = {expression}", f"@url = {PART}", "size = (I)"]
+    registry.add_text(write_model(fields))
+    registry.resolve()
+    with migrating_models(store, registry, (ITEM,), package="shop"):
+        return Model(store, registry, ITEM, package="shop"), registry.get(ITEM)
+
+
+def read_size(items, schema):
+    """Return what people read in the field, or "unset"; a truth value is no number."""
+    size = schema.to_human(items.get(1))["size"]
+    is_unset = size in (None, "", [], {}, "0.0.0.0", "::/128") or (size == 65535 and "ipport" in schema.text)  # noqa: S104
+    return "unset" if is_unset else (isinstance(size, bool), size)
+
+
+def change_type(earlier, value, later):
+    """Return whether a change is accepted. Either way, the stored value has to read as before."""
+    with open_store(":memory:") as store:
+        if value == OLDER:
+            save(open_version(store, "")[0])
+        version = open_version(store, earlier)
+        if value != OLDER:
+            save(version[0], size=value)
+        before = read_size(*version)
+        try:
+            version = open_version(store, later)
+        except Conflict:
+            later = None
+        assert read_size(*version) == before, (earlier, value, later)
+    return later is not None
+
+
+@settings(max_examples=settings.default.max_examples * 3)
+@given(stored=st.sampled_from(STORED), later=st.sampled_from(list(TYPES)))
+@example(stored=("(I)", None), later="(F)")
+@example(stored=("19 (I)", OLDER), later="7.5 (F)")
+@example(stored=("(I64)", 2**53 + 1), later="(F)")
+@example(stored=("(S)", "Ann@Example.org"), later="(email)")
+@example(stored=("(S)", ""), later="(N)")
+def test_no_accepted_change_of_a_type_changes_a_stored_value(stored, later):
+    change_type(*stored, later)
+
+
+@pytest.mark.long
+def test_that_holds_for_each_pair_of_types():
+    accepted = [change_type(*stored, later) for stored, later in itertools.product(STORED, TYPES)]
+    assert len(STORED) < sum(accepted) < len(accepted) / 2

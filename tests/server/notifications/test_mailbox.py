@@ -38,6 +38,15 @@ def test_a_question_ends_only_the_polls_of_its_node_that_want_it(world):
     assert start_poll(world, world.north, cursor=9, tools=True).get(timeout=SOON).workloads == [], "it is still open"
 
 
+def test_a_poll_says_that_more_questions_wait_than_it_has(world):
+    for number in range(1, 10):
+        ask(world)
+        until(lambda number=number: len(questions(world)) == min(number, 8), "the question")
+        if number == 8:
+            assert not world.call("tools_poll", caller=node(world.north)).more
+    until(lambda: world.call("tools_poll", caller=node(world.north)).more, "the ninth question")
+
+
 def test_only_the_first_answer_of_the_asked_node_counts(world):
     asked = ask(world)
     (question,) = until(lambda: questions(world))
