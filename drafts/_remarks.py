@@ -29,9 +29,9 @@ def describe_kept(spec: Spec, present: RevisionBase, kept: list[str]) -> Iterato
         yield f"It runs until {date(present.reply.status.ends)}: only reservation extend moves its end."
 
 
-def describe_resealing(made: Plan, kept: list[str]) -> Iterator[str]:
+def describe_resealing(made: Plan, kept: list[str], *, has_compared: bool) -> Iterator[str]:
     """Yield what follows for a revision that is written without the customer's key."""
-    if made.plaintexts:
+    if made.plaintexts and not has_compared:
         yield "The server cannot compare sealed values, so all that you have pasted or typed count as changed."
     if kept:
         yield f"What reads {', '.join(kept)} stays as it is, even if you have changed that line of the file."

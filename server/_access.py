@@ -1,6 +1,8 @@
 """Authenticates the clients of all protocols."""
 
+import asyncio
 import hashlib
+import logging
 import re
 import secrets as random
 from collections import Counter, OrderedDict
@@ -11,10 +13,13 @@ from typing import Any, NamedTuple
 from ..actors import Actor, Caller, Context, Role, id_of
 from ..actors.runtime._admission import is_admitted
 from ..directory._checks import MAX_NODE_ID_LENGTH
-from ..errors import InputError, NotFound, Overloaded, PermissionDenied
+from ..errors import InputError, NotFound, Overloaded, PermissionDenied, WorkloadManagerError
 from ..rules import login_bytes, verifies
 from ..schema import NOT_SET, near_miss, shown
 from ._grants import Grant, Grants
+from ._sessions import StoredSession, add_session, read_sessions, remove_session
+
+logger = logging.getLogger(__name__)
 
 SESSION_LIFETIME = 12 * 3600
 """The lifetime of a session token, in seconds."""
@@ -33,6 +38,12 @@ class Challenge(NamedTuple):
     text: str  # 64 random hex digits
     signed: str  # the text to sign, which includes both
     until: float  # when it expires, in seconds of a monotonic clock
+
+
+class _Session(NamedTuple):
+    grant: Grant
+    until: float  # in seconds of a monotonic clock
+    proof: bytes  # as in `StoredSession`
 
 
 class TooManyRequests(Overloaded):
@@ -68,7 +79,7 @@ class MinuteCounter:
 class Access:
     """Authenticates clients. The actors authorize their calls.
 
-    Secrets and tokens are stored as keyed hashes, so lookups leak nothing to a timing attack.
+    Secrets and tokens are looked up by their hashes, so lookups leak nothing to a timing attack.
     """
 
     def __init__(
@@ -87,14 +98,17 @@ class Access:
         self._secrets = {self._digest(secret.encode()): read_role(role) for role, secret in secrets.items()}
         self.has_secrets = bool(self._secrets)  # whether anybody can log in with a secret
         self.grants = Grants(context)
-        self._sessions = OrderedDict[bytes, tuple[Grant, float]]()
-        self._outsider_sessions = OrderedDict[bytes, tuple[Grant, float]]()  # these push out none of a member
+        self._secret_of = {read_role(role): secret for role, secret in secrets.items()}
+        self._sessions = OrderedDict[bytes, _Session]()
+        self._outsider_sessions = OrderedDict[bytes, _Session]()  # these push out none of a member
+        self._restored = set[bytes]()  # the sessions from before the start, which another server can have too
         self._challenges = OrderedDict[str, Challenge]()
         self._failures = MinuteCounter(monotonic)  # of logins
 
     def admit_guests(self, secret: str) -> None:
         """Let a secret log in as a guest."""
         self._secrets[self._digest(secret.encode())] = Caller(Role.guest)
+        self._secret_of[Caller(Role.guest)] = secret
         self.has_secrets = True
 
     def by_secret(self, secret: bytes, role: str = "", *, host: str = "") -> Caller:
@@ -201,40 +215,80 @@ class Access:
             raise PermissionDenied("the server has no operator keys: set operator_keys", path="role")
         return self._operator_keys
 
-    def open_session(self, grant: Grant) -> str:
+    async def open_session(self, grant: Grant) -> str:
         """Open a session, and return its token."""
         token = random.token_urlsafe(32)
+        digest = _digest_token(token)
+        session = _Session(grant, self._monotonic() + SESSION_LIFETIME, self._prove(grant, token))
         self.grants.watch(grant)
-        session = grant, self._monotonic() + SESSION_LIFETIME
-        digest = self._digest(token.encode())
         if grant.is_admitted:
             remember(self._sessions, digest, session, max_size=_MAX_SESSIONS)
         else:
             remember(self._outsider_sessions, digest, session)
+        if grant.caller.role is not Role.node:
+            now = self._context.clock()
+            stored = StoredSession(digest, str(grant.caller), now + SESSION_LIFETIME, grant.key, session.proof)
+            try:
+                await asyncio.to_thread(add_session, self._context.store, stored, now)
+            except WorkloadManagerError as error:  # the operator has to get in while the store is full
+                logger.warning("a login ends with the next restart, as it cannot be stored: %s", error)
         return token
+
+    def restore_sessions(self) -> None:
+        """Take up the stored sessions, except those whose key was withdrawn. It blocks, so call it before serving."""
+        now = self._context.clock()
+        sessions = read_sessions(self._context.store, now)
+        callers = [_role(session.role) or Caller(Role.guest) for session in sessions]
+        user_keys = self._context.keys_of({caller.tid for caller in callers if caller.role is Role.user})
+        for session, caller in zip(sessions, callers, strict=True):
+            keys = (bytes.fromhex(user_keys.get(caller.tid, "")),) if caller.tid else self._operator_keys
+            if not session.key or session.key in keys:
+                grant = Grant(caller, session.key)
+                self.grants.watch(grant)
+                until = self._monotonic() + min(session.until - now, SESSION_LIFETIME)
+                self._sessions[session.digest] = _Session(grant, until, session.proof)
+                self._restored.add(session.digest)
+
+    async def end_closed_sessions(self) -> None:
+        """End the restored sessions that another server has closed since."""
+        if self._restored:
+            stored = await asyncio.to_thread(read_sessions, self._context.store, self._context.clock())
+            for digest in self._restored - {session.digest for session in stored}:
+                self._restored.remove(digest)
+                self._sessions.pop(digest, None)
 
     def by_token(self, token: str) -> Caller | None:
         """Return the caller of a session, or None if the token is unknown, expired or revoked."""
-        grant = self._find_session(self._digest(token.encode()))
+        grant = self._find_session(token)
         return grant.caller if grant else None
 
     def find_grant(self, credential: str) -> Grant | None:
         """Return the login of a token or a secret, or None. A wrong one is not counted as a failed login."""
-        digest = self._digest(credential.encode())
-        caller = self._secrets.get(digest)
-        return Grant(caller) if caller else self._find_session(digest)
+        caller = self._secrets.get(self._digest(credential.encode()))
+        return Grant(caller) if caller else self._find_session(credential)
 
-    def _find_session(self, digest: bytes) -> Grant | None:
-        sessions = self._sessions if digest in self._sessions else self._outsider_sessions
-        grant, until = sessions.get(digest, (None, 0.0))
-        if grant is None or grant.is_revoked or self._monotonic() >= until:
+    def _find_session(self, token: str) -> Grant | None:
+        digest = _digest_token(token)
+        session = self._sessions.get(digest) or self._outsider_sessions.get(digest)
+        if session is None or session.grant.is_revoked or self._monotonic() >= session.until:
             return None
-        return grant
+        return session.grant if session.proof == self._prove(session.grant, token) else None
 
-    def close_session(self, token: str) -> None:
+    def _prove(self, grant: Grant, token: str) -> bytes:
+        """Return what ties a session to the secret that its role has now; nothing for a login with a key."""
+        if grant.key:
+            return b""
+        return hashlib.blake2b(self._secret_of.get(grant.caller, "").encode(), key=token.encode()).digest()
+
+    async def close_session(self, token: str) -> None:
         """Close a session. An unknown token is ignored."""
-        for sessions in (self._sessions, self._outsider_sessions):
-            sessions.pop(self._digest(token.encode()), None)
+        digest = _digest_token(token)
+        session = self._sessions.pop(digest, None) or self._outsider_sessions.pop(digest, None)
+        if session and session.grant.caller.role is not Role.node:
+            try:
+                await asyncio.to_thread(remove_session, self._context.store, str(session.grant.caller), digest)
+            except WorkloadManagerError as error:
+                logger.warning("the token of a logout counts again after a restart, as it is still stored: %s", error)
 
     def _digest(self, secret: bytes) -> bytes:
         return hashlib.blake2b(secret, key=self._key).digest()
@@ -243,6 +297,10 @@ class Access:
         """Count a failed login; raise `TooManyRequests` after a few from one host in a minute."""
         if host and self._failures.add(host) > _MAX_FAILED_LOGINS:
             raise TooManyRequests(f"more than {_MAX_FAILED_LOGINS} wrong logins came from your address; wait a minute")
+
+
+def _digest_token(token: str) -> bytes:
+    return hashlib.sha256(token.encode()).digest()
 
 
 def remember(cache: OrderedDict[Any, Any], key: object, value: object, max_size: int = 10_000) -> None:

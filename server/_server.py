@@ -299,6 +299,7 @@ class Server:
             await asyncio.sleep(_KEY_INTERVAL)
             try:
                 await self._admit_approved()
+                await self.state.access.end_closed_sessions()
                 callers = await self.state.access.grants.revoke_outdated()
             except Exception as error:  # noqa: BLE001 - a host's own phonebook can raise anything
                 if failures.take() is not None:

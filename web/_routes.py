@@ -51,14 +51,17 @@ from .farm._offer import offer_page
 from .farm._page import earnings_file, farm_page, first_farm_page
 from .grid._front import FrontPage, entrance_of
 from .grid._health import health_page
+from .grid._invite import invite_page
 from .grid._nodes import node_page, nodes_page
 from .grid._notifications import confirm_page, notify_page
 from .grid._now import now_page
 from .grid._people import people_page, person_page
-from .grid._reservation_list import find, reservations_page
+from .grid._reservation_list import reservations_page
+from .grid._search import find
 from .order._page import order_page
 from .order._secrets import after_login
 from .page._menu import menu_of, plain_menu
+from .page._node_state import NodeKind
 from .page._site import Download, PageData, PageRequest, Redirect, Site, path_of
 from .page._state import OF_NODE
 
@@ -128,6 +131,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/farms/{id}/pay", "transfer", transfer_page),
         *_farmers_routes(pages),
         pages.route("/people", "people", people_page),
+        pages.route("/people/invite", "invite", invite_page, post=True),
         pages.route("/people/{id}", "person", person_page),
         pages.route("/order", "order", order_page, post=True),
         pages.route("/health-checks", "health", health_page),
@@ -135,8 +139,8 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
         pages.route("/notifications", "notify", notify_page, post=True),
         Route("/notifications/confirm", pages.confirm, methods=["GET", "POST"]),
         Route("/login", pages.log_in, methods=["GET", "POST"]),
-        Route("/logout", lambda request: site.log_out(request, RedirectResponse("/", 303, _HEADERS)), methods=["POST"]),
-        pages.route("/search", "nothing", find),
+        Route("/logout", pages.log_out, methods=["POST"]),
+        pages.route("/search", "search", find),
         Mount(f"/static/{_digest()}", _Cached(directory=_HERE / "static")),
     ]
 
@@ -213,10 +217,14 @@ class _Pages:
         if request.method == "POST":
             try:
                 secret = (await _form(request)).get("secret", "")
-                return self._site.log_in(request, secret, RedirectResponse(after, 303, _HEADERS))
+                return await self._site.log_in(request, secret, RedirectResponse(after, 303, _HEADERS))
             except WorkloadManagerError as error:
                 problem = error.message
         return self._login_page(after, problem, by_key=request.query_params.get("by") == "key")
+
+    async def log_out(self, request: Request) -> Response:
+        """End the session, and go to the front page."""
+        return await self._site.log_out(request, RedirectResponse("/", 303, _HEADERS))
 
     async def confirm(self, request: Request) -> Response:
         """Show the page that confirms an address for notifications, or confirm the address."""
@@ -240,7 +248,7 @@ class _Pages:
             return _to_login(request)
         if page.caller.role is Role.stranger and template != "front":
             if form and template == "order" and "hx-request" not in request.headers:
-                typed = after_login(form)
+                typed = after_login(form, self._site.form_key)
                 return self._login_page("/order", "You were logged out. Log in to go on with your order.", typed)
             return _to_login(request)
         if seen := request.headers.get("page-seen"):  # an open page asks whether it has to reload
@@ -310,7 +318,7 @@ def _templates() -> Environment:
     found = Environment(loader=loader, autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
     found.filters.update(number="{:,}".format, time=_time, moment=_moment, span=span, date=date)
     found.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
-    found.globals.update(static=f"/static/{_digest()}", RunState=RunState, OF_NODE=OF_NODE)
+    found.globals.update(static=f"/static/{_digest()}", RunState=RunState, NodeKind=NodeKind, OF_NODE=OF_NODE)
     return found
 
 

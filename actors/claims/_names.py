@@ -61,6 +61,12 @@ def list_publishers(reader: Reader, customer_tid: int, name: str) -> list[int]:
     return sorted({holder.reservation_id for holder in holders if holder.customer_tid == customer_tid} - {0})
 
 
+def list_later_publishers(reader: Reader, reservation_id: int, site: rules.Site) -> list[int]:
+    """Return the ids of the reservations that have claimed a name at its gateway after one of them, in that order."""
+    ids = [holder.reservation_id for holder in _read(reader, NAMES, _key(site.name)) if holder.node_id == site.node_id]
+    return list(filter(None, ids[ids.index(reservation_id) + 1 :])) if reservation_id in ids else []
+
+
 def update_names(transaction: Transaction, before: Case | None, after: Case, now: int) -> None:
     """Claim the names that a reservation holds now, and release those that it no longer holds."""
     old = _list_held(before)

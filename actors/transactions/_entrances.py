@@ -6,6 +6,7 @@ from ... import rules
 from ...errors import NotFound
 from ...rules.status._entrances import Entrances, OpenPort, find_entrances
 from ..runtime._context import Context
+from ._sites import read_site_statuses
 from ._status import read_running_options
 
 
@@ -14,8 +15,7 @@ def read_entrances_of(
 ) -> Entrances:
     """Return the ways into a reservation. One that is over has none."""
     is_present = case.state <= rules.NextAction.deploy
-    gateways = {site.node_id for site in case.terms.sites} if is_present else set()
-    sites = rules.site_statuses(case, statuses, context.availability_of(gateways)) if gateways else []
+    sites = read_site_statuses(context, case, statuses) if is_present else []
     running = read_running_options(context, case, statuses) if with_ports and is_present else {}
     ports = {gwid: options.ports for gwid, options in running.items()}
     return find_entrances(case.reservation, statuses, sites, ports, case.backup_id)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import random
+import socket
 import sys
 import threading
 import time
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from ...models.documents import Reservation
 
 _MINUTE = 60
+_PORT = 8900
 _HOUR = 3600
 _EVENT_INTERVAL = 8.0  # seconds between two events
 _ALL = 99  # more steps or workloads than any reservation has
@@ -279,12 +281,21 @@ class DemoGrid:
 def show() -> None:
     """Run the grid until Ctrl-C, and print its address and logins."""
     sys.stdout.write("Creating a small grid; this takes a few seconds.\n")
-    grid = DemoGrid("127.0.0.1:8900")
+    grid = DemoGrid(f"127.0.0.1:{_choose_port()}")
     sys.stdout.write(grid.describe())
     sys.stdout.flush()
     with suppress(KeyboardInterrupt):
         grid.live(threading.Event())
     grid.manager.stop()
+
+
+def _choose_port() -> int:
+    """Return the usual port of the dashboard, or 0 for any free one if that is taken."""
+    try:
+        socket.create_server(("127.0.0.1", _PORT)).close()
+    except OSError:
+        return 0
+    return _PORT
 
 
 def _key(name: str) -> Key:

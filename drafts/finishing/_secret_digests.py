@@ -72,6 +72,12 @@ def _find_origin(digests: Mapping[str, str]) -> str:
     return next((label.removeprefix(_ORIGIN) for label in digests if label.startswith(_ORIGIN)), "")
 
 
+def is_comparable_on_server(entry: Entry) -> bool:
+    """Return whether the sealed variables of a container have digests that were made without the customer's key."""
+    digests = (entry.digests.get(f"{_ENVIRONMENT}{name}", "") for name in entry.fields["secret_environment"])
+    return all(digest.startswith(_PLACEHOLDER) for digest in digests)
+
+
 class Keeper:
     """Adds digests to a newly sealed container, and restores the earlier ciphertext of each unchanged value.
 

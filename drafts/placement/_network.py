@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 
 from nacl.public import PrivateKey
 
-from ...errors import Conflict, InputError
+from ...errors import Conflict, InputError, NotFound
 from ...models.documents import Data, NodeEntry
 from ...models.fields import NetworkFields, PeerFields
 from ...rules import client_peers, is_endpoint, node_key
@@ -169,7 +169,7 @@ def configuration_of(data: Data, public_key: str, node_of: NodeOf, private_key: 
         knows = (any(peer["public_key"] == public_key for peer in each["peers"]) for each in resources)
         pairs = zip(resources, knows, strict=True)
         members = _peers_in(
-            resources, [gateway_hosts(node_of(each["node_id"])) if known else [] for each, known in pairs]
+            resources, [gateway_hosts(_look_up(node_of, each["node_id"])) if known else [] for each, known in pairs]
         )
         if isinstance(subnet, IPv4Network) and (hub := _hub_of(members)):
             computer = _Peer("", subnet, 0, public_key, private_key, has_ipv6=not hub.ipv4)
@@ -201,7 +201,15 @@ def _existing_peers(network: Mapping[str, Any], node_of: NodeOf) -> list[_Peer]:
     resources = network["network_resources"]
     called = {peer["public_key"] for each in resources for peer in each["peers"] if peer["endpoint"]}
     reached = [each["node_id"] for each in resources if each["wireguard_public_key"] in called]
-    return _peers_in(resources, _hosts_of([node_of(each["node_id"]) for each in resources], reached))
+    return _peers_in(resources, _hosts_of([_look_up(node_of, each["node_id"]) for each in resources], reached))
+
+
+def _look_up(node_of: NodeOf, node_id: str) -> NodeEntry:
+    """Return the entry of a node of an existing network. One that was removed has no address."""
+    try:
+        return node_of(node_id)
+    except NotFound:
+        return NodeEntry(node_id=node_id)
 
 
 def _peers_in(resources: Sequence[Mapping[str, Any]], hosts: Sequence[Sequence[str]]) -> list[_Peer]:

@@ -178,11 +178,16 @@ def resume_parts(case: Case, event: events.Resumed, now: int) -> Step:
 
 
 def record_pause(case: Case, event: events.NodePaused, now: int) -> Step:
-    """Record why the node is paused and when it retires, or that it was resumed."""
+    """Record why the node is paused and when it retires, or that it was resumed. Resume what that had suspended."""
     pauses = {node_id: pause for node_id, pause in case.terms.pauses.items() if node_id != event.node_id}
     if event.pause:
         pauses[event.node_id] = event.pause
-    return Step(_keep_answer_time(case, now).with_terms(pauses=pauses))
+    case = _keep_answer_time(case, now).with_terms(pauses=pauses)
+    by_retirement = [entry for entry in list_open_suspensions(case) if not (entry.epoch or entry.by_operator)]
+    lifted = [entry for entry in by_retirement if not 0 < find_retirement(case, entry.farmer) <= now]
+    for suspension in lifted:
+        case = _end_suspension(case, suspension, now)
+    return _sync_gateways(case) if lifted else Step(case)
 
 
 def decline_refused(case: Case, event: events.CustomerRefused, now: int) -> Step:

@@ -79,7 +79,7 @@ def find_entrances(
     results = {result.workload_id: result for result in reservation.results}
     found = Entrances(names=[], ports=[], public=[], private=[])
     for site in sites:
-        is_served = site.status == "ok" and site.node_id not in offline and not site.speaks_tls
+        is_served = site.status == "ok" and site.node_id not in offline and not (site.speaks_tls or site.taken_by)
         found.names.append(PublicName(site, is_served and site.workload_id in answering))
     for workload in workloads:
         gwid = workload.workload_id

@@ -26,6 +26,7 @@ class SiteStatus(msgspec.Struct, frozen=True):
     cname: str  # the CNAME target for a custom domain; empty for a name below the gateway's domain
     proxy: str = ""  # the address from which the container gets the requests of visitors
     speaks_tls: bool = False  # whether its port does, so that visitors get an error
+    taken_by: int = 0  # the later reservation that gets its visitors
 
 
 def site_statuses(

@@ -167,7 +167,7 @@ def session_routes(state: ServerState) -> list[RouteSpec]:
         """Log in with a signed challenge."""
         role, text, signature = await _required_strings(request, "role", "challenge", "signature")
         grant = await state.access.by_signature(role, text, signature, host=host_of(request))
-        token = state.access.open_session(grant)
+        token = await state.access.open_session(grant)
         until = state.context.clock() + SESSION_LIFETIME
         expires = datetime.fromtimestamp(until, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         reply = reply_with(request, {"token": token, "role": str(grant.caller), "expires": expires})
@@ -179,7 +179,7 @@ def session_routes(state: ServerState) -> list[RouteSpec]:
 
     async def log_out(request: Request) -> Response:
         """End the session."""
-        return end_session(request, state, Response(status_code=204))
+        return await end_session(request, state, Response(status_code=204))
 
     handlers = (("GET", "", whoami), ("POST", "", log_in), ("DELETE", "", log_out), ("POST", "/challenge", challenge))
     return [(method, f"{BASE}/session{path}", handler) for method, path, handler in handlers]
@@ -200,18 +200,18 @@ def _is_private(request: Request, state: ServerState) -> bool:
     return request.url.scheme == "https" or address_of(request, state).is_local
 
 
-def log_in_browser(request: Request, state: ServerState, secret: str, reply: Response) -> Response:
+async def log_in_browser(request: Request, state: ServerState, secret: str, reply: Response) -> Response:
     """Log in a browser with a secret, and add the session cookie to the reply."""
     if not _is_private(request, state):
         raise PermissionDenied("this connection is not encrypted; log in over https:// or on the server's own machine")
-    token = state.access.open_session(Grant(state.access.by_secret(secret.encode(), host=host_of(request))))
+    token = await state.access.open_session(Grant(state.access.by_secret(secret.encode(), host=host_of(request))))
     return _with_cookie(request, state, reply, token)
 
 
-def end_session(request: Request, state: ServerState, reply: Response) -> Response:
+async def end_session(request: Request, state: ServerState, reply: Response) -> Response:
     """End the session, and remove its cookie."""
     for token in (_bearer_of(request), request.cookies.get(_cookie_name(request), "")):
-        state.access.close_session(token)
+        await state.access.close_session(token)
     reply.delete_cookie(_cookie_name(request), secure=request.url.scheme == "https", httponly=True)
     return reply
 

@@ -303,9 +303,9 @@ with open_store(sys.argv[1]) as store:
     with open_store(tmp_path / "store") as store:
         store.write(register)
         with store.read() as reader:
+            readers = int(start(writer, tmp_path / "store").stdout.readline())
             shutil.copytree(tmp_path / "store", tmp_path / "copy")
-            other = start(writer, tmp_path / "store")
-            assert int(other.stdout.readline()) == 2
+            assert int(start(writer, tmp_path / "store").stdout.readline()) == readers
             assert reader.get(1).body == b"body"
-        assert count(store) == 21
+        assert count(store) == 41
     open_store(tmp_path / "store").close()  # its own locks are not in its way

@@ -116,7 +116,7 @@ def test_after_a_stop_the_store_has_to_be_named_again(way, tmp_path):
 
 def test_a_program_that_names_no_store_starts_the_default_one_again_and_again():
     workloadmanager.start(":memory:").stop()
-    package.workloadmanager.start().phonebook.add(name="jane", public_key="d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a")
+    package.workloadmanager.start().phonebook.add(name="jane", public_key="58" + "66" * 31)
     package.stop()
     assert package.workloadmanager.start().phonebook.find("jane").id == 1
 
@@ -143,7 +143,7 @@ if __name__ == "__main__":
     path = sys.argv[2] or None
     with ProcessPoolExecutor(1, context) as early, ProcessPoolExecutor(1, context) as late:
         early.submit(int).result()
-        workloadmanager.start(path).phonebook.add(name="jane", public_key="d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a")
+        workloadmanager.start(path).phonebook.add(name="jane", public_key="58" + "66" * 31)
         print(late.submit(count_users).result(), early.submit(count_users).result())
         print(early.submit(name_store, path).result())
 """

@@ -558,26 +558,23 @@ def test_a_page_stays_while_a_part_of_the_server_is_away_for_a_moment(browser):
 
 
 @pytest.mark.long
-def test_after_a_restart_who_was_logged_in_is_asked_again_and_comes_back(browser, tmp_path):
-    """Sessions are kept in memory."""
+def test_after_a_restart_an_open_page_goes_on_without_a_new_login(browser, tmp_path):
     closed = Gedis(listen=(), closed=True, secrets={"operator": SECRET})
     first = World(settings={"http": "127.0.0.1:0", "gedis": closed}, path=str(tmp_path / "grid"))
     (address,) = first.manager.addresses
     first.register(first.order(description="Choir"))
     page = browser.new_page(base_url=address)
-
-    def log_in():
-        page.wait_for_url("**/login?next=/reservations")
-        send_secret(page, SECRET)
-        expect(page.get_by_text("Choir")).to_be_visible()
-        expect(page.locator("#live")).to_have_text("live")
-
     page.goto("/reservations")
-    log_in()
+    page.wait_for_url("**/login?next=/reservations")
+    send_secret(page, SECRET)
+    expect(page.get_by_text("Choir")).to_be_visible()
+    expect(page.locator("#live")).to_have_text("live")
     first.manager.stop()
     expect(page.locator("#live")).to_contain_text("offline")
     second = World(settings={"http": address.removeprefix("http://"), "gedis": closed}, path=str(tmp_path / "grid"))
-    log_in()
+    second.register(second.order(description="Band"))
+    expect(page.get_by_text("Band")).to_be_visible()
+    expect(page.locator("#live")).to_have_text("live")
     page.close()
     second.manager.stop()
 

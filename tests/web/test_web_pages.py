@@ -197,11 +197,11 @@ def test_nobody_says_that_all_runs_while_a_node_is_offline(new_world, get_new_pa
     new_world.call("nodes_update_total_capacity", node_id=new_world.north.node_id, resource={"hru": 100})
     new_world.report(f"{made.id}-1", new_world.north)
     assert "Running" in get_new_page(f"/reservations/{made.id}")
-    assert "all run" in get_new_page("/reservations")
+    assert "deploy Running" in get_new_page("/reservations")
     new_world.clock.now += 3600
     assert "Nobody No signature is missing, and no report of a node is late." in get_new_page("/now")
     listed, page = get_new_page("/reservations"), get_new_page(f"/reservations/{made.id}")
-    assert (", offline for 1 h" in listed, "all run" in listed) == (True, False)
+    assert (", offline for 1 h" in listed, "Running" in listed, "deploy Offline" in listed) == (True, False, True)
     assert ("Offline" in page, "has not answered for 1 h" in page, "Running" in page) == (True, True, False)
 
 
@@ -425,7 +425,7 @@ def test_a_long_description_takes_one_line_of_the_first_page_and_all_of_its_own(
 def test_a_search_for_nothing_says_what_was_looked_through(get_page):
     page = get_page("/search?q=<b>whatever</b>")
     assert "No match for “<b>whatever</b>”" in page
-    assert "but not descriptions" in page
+    assert "the full names of apps, people, farms and nodes" in page
 
 
 def test_what_is_not_there_is_said_in_a_page(get_page):

@@ -56,7 +56,7 @@ def test_what_runs_waits_for_its_customer_when_it_failed_ends_or_is_extended(pri
     priced.report(f"{made.id}-1", priced.north, "error", message="the disk is broken")
     assert "1 thing waits for alice.3bot" in get_new_page(path)
     assert "Choir does not run volume 1-1: the disk is broken View…" in get_new_page(path)
-    assert "Choir 1 volume · 1 part failed" in get_new_page(path)
+    assert "Choir 1 volume · Failed: 1 part failed" in get_new_page(path)
     priced.report(f"{made.id}-1", priced.north)
     priced.clock.now += 28 * 86400
     page = get_new_page(path)
@@ -91,7 +91,7 @@ def test_a_person_has_reservations_and_nodes(new_world, get_new_page):
     new_world.report(f"{made.id}-1", new_world.north)
     new_world.register(new_world.order(description="Photo archive", **DAYS))
     page = get_new_page(f"/people/{new_world.alice.tid}")
-    assert "Choir 1 volume · runs ends 14 Feb" in page
+    assert "Choir 1 volume · Running ends 14 Feb" in page
     assert repr(page).count("Photo archive") == 1
     farmer = get_new_page(f"/people/{new_world.frank.tid}")
     assert {f"/nodes/{new_world.north.node_id}", f"/nodes/{new_world.named.node_id}"} < set(farmer.links)

@@ -2,6 +2,7 @@
 
 import re
 import shlex
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from support.closed_grid import URL, closed_grid
@@ -52,6 +53,7 @@ def offer_a_gateway(grid, farmer):
     expect(farmer.get_by_text("It is online, and takes orders")).to_be_visible()
     press(farmer, "Go to your farm")
     expect(farmer.get_by_role("region", name="Nodes")).to_contain_text("Online")
+    return machine
 
 
 def reload_offers(page):
@@ -150,3 +152,83 @@ def test_a_farmer_offers_a_machine_and_a_customer_gets_her_website_and_keeps_her
     laptop.run("wg-quick", "up", file)
     until(lambda: laptop.fetch(private) == WELCOME, "an answer through the new tunnel")
     assert laptop.fetch(PUBLIC) == WELCOME
+
+
+def order(customer, name, image):
+    """Order an app with the public name of the choir, up to the button that leads to its review."""
+    customer.goto(f"{URL}/order")
+    fill(customer, {"Image": image, "Name": name, "Public name": "choir", "Port": "80", "Volume": "1"})
+    press(customer, "Review the order")
+
+
+@pytest.fixture
+def people(grid):
+    """A farmer whose machine has joined by the token of her page, its customer, and that machine with her app."""
+    with grid.add_device(81).browser() as browser:
+        farmer = front_page(browser)
+        machine = offer_a_gateway(grid, farmer)
+        customer = front_page(browser)
+        join(customer, "Nadia")
+        sign_a_deposit(farmer)
+        order(customer, "choir", "example/choir:1")
+        press(customer, "Sign the order")
+        shows(customer, "Running")
+        farmer = farmer.context.new_page()
+        farmer.set_default_timeout(TIMEOUT)
+        yield farmer, customer, machine
+
+
+def count_servers(machine):
+    """Count the containers of the choir that run on a machine."""
+    return machine.podman("ps", "--format", "{{.Image}}").count("example/choir")
+
+
+@pytest.mark.long
+def test_the_containers_of_a_machine_that_joined_by_a_token_stop_at_a_suspension_and_at_its_retirement(people):
+    farmer, customer, machine = people
+    assert count_servers(machine) == 1
+    farmer.goto(f"{URL}/reservations/1/suspend")
+    fill(farmer, {"Why, for the customer": "it sends spam"})
+    farmer.get_by_role("button", name="Suspend").click()
+    shows(customer, "Suspended")
+    until(lambda: count_servers(machine) == 0, "the stop at the suspension", interval=1)
+    press(farmer, "Resume…")
+    farmer.get_by_role("button", name="Resume").click()
+    until(lambda: count_servers(machine) == 1, "the start after the suspension", interval=1)
+
+    farmer.goto(f"{URL}/farm")
+    farmer.locator(".machine .status a").click()
+    press(farmer, "Retire, or give a reason…")
+    soon = datetime.now(UTC) + timedelta(seconds=70)
+    fill(farmer, {"Why, for the customers": "I move", "The day on which it retires (UTC)": f"{soon:%Y-%m-%d %H:%M}"})
+    press(farmer, "Pause it, and tell the customers")
+    shows(customer, "Suspended")
+    until(lambda: count_servers(machine) == 0, "the stop at the retirement", interval=1)
+    shows(farmer, "Retired")
+    farmer.get_by_role("button", name="Resume").click()
+    until(lambda: count_servers(machine) == 1, "the start after the retirement was called off", interval=1)
+    shows(customer, "Running")
+
+
+@pytest.mark.long
+def test_a_new_app_takes_a_public_name_over_at_a_real_gateway_and_only_it_shows_the_name(grid, people):
+    _, customer, _ = people
+    grid.registry.push("example/band:1", busybox({"/srv/index.html": "Welcome to the band"}))
+    visitor = grid.add_device(82)
+    until(lambda: visitor.fetch(PUBLIC) == WELCOME, "the first app")
+    order(customer, "band", "example/band:1")
+    customer.get_by_label("Take choir.gw.example over").check()
+    press(customer, "Review the order")
+    press(customer, "Sign the order")
+    expect(customer.get_by_role("link", name=PUBLIC)).to_be_visible()
+    assert visitor.fetch(PUBLIC) == "Welcome to the band"
+    customer.goto(f"{URL}/apps")
+    expect(customer.get_by_role("link", name="choir.gw.example")).to_have_count(1)
+    expect(customer.locator("#a1")).to_contain_text("Reservation 2 has taken its public name over")
+
+    customer.goto(f"{URL}/reservations/2")
+    press(customer, "Delete…")
+    press(customer, "Sign the deletion")
+    until(lambda: visitor.fetch(PUBLIC) == WELCOME, "the first app again")
+    customer.goto(f"{URL}/reservations/1")
+    expect(customer.get_by_role("link", name=PUBLIC)).to_be_visible()

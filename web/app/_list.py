@@ -12,7 +12,7 @@ from ..page._labels import title_of
 from ..page._namesakes import describe_twin
 from ..page._pools import describe_usage
 from ..page._site import PageData, PageRequest, Redirect
-from ..page._state import app_state
+from ..page._state import app_ending, app_state
 from ..page._waiting import waiting_for
 
 _PAGE_SIZE = 50
@@ -80,7 +80,7 @@ def _row(page: PageRequest, case: Case) -> PageData:
         "is_private": bool(data.containers) and not entrances.is_public,
         "open_to_all": open_ports + [address.text for address in entrances.public],
         "lost_ports": [port.locate() for port in entrances.ports if port.is_lost],
-        "ends": case.ends if runs and not case.terms.suspended and page.shows_end(case) else 0,
+        "ending": app_ending(page, case),
         "usage": describe_usage(page, case) if runs else "",
         "last_backup": describe_last_backup(backup, page.now) if runs and needs_backups else "",
         "is_backup_wrong": backup.overdue or bool(backup.failure),

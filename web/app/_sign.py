@@ -11,7 +11,14 @@ from ...rules import PURPOSE_OF, Answer, Answered, Case, Purpose
 from ...rules.status._database_logs import warn_of_shared_logs
 from ..change._review import revision_page
 from ..page._labels import line_of
-from ..page._money import describe_late_confirmation, money_after, monthly_price, payments_in, without_proposal
+from ..page._money import (
+    costs_nothing,
+    describe_late_confirmation,
+    money_after,
+    monthly_price,
+    payments_in,
+    without_proposal,
+)
 from ..page._sign_summary import (
     afterwards,
     heading,
@@ -71,6 +78,8 @@ def sign_page(page: PageRequest) -> PageData:
     if is_new and until <= case.ends:
         question = "Withdraw your request?"
         button = "Withdraw it"
+    elif is_new and _has_open_request(case):
+        button = "Replace the request"
     asked = () if is_new else rules.can_sign(case, purpose, page.deadline_time)
     summary = [*summary_of(page, case, tid if purpose in (*PAYMENTS, Purpose.decline) else 0, is_whole=bool(json))]
     summary += _terms(page, after, purpose, tid, number)
@@ -88,6 +97,7 @@ def sign_page(page: PageRequest) -> PageData:
         **heading(page, question, [*summary, ("Afterwards", closing)]),
         **signing(page, purpose, tid, text or b""),
         "button": button,
+        "important": [*_warn_of_replacement(page, case), *_warn_of_dropped_revision(case, after)] if is_new else [],
         "others": [(page.person(other), sign_path(reservation_id, purpose, other)) for other in asked if other != tid],
         "current": case.revision,
         "until": until if purpose in EXTENDING else 0,
@@ -97,6 +107,27 @@ def sign_page(page: PageRequest) -> PageData:
         and tid in rules.can_sign(without_proposal(case), Purpose.decline, page.deadline_time),
         **page.command(_write_command(case, purpose, tid, number, until), tid),
     }
+
+
+def _has_open_request(case: Case) -> bool:
+    return any(request.until > case.ends for request in case.terms.requests[-1:])
+
+
+def _warn_of_replacement(page: PageRequest, case: Case) -> Iterator[str]:
+    """Yield what a customer has to know before she signs a request, while her last one is not answered."""
+    if not _has_open_request(case):
+        return
+    requests = case.terms.requests
+    yield f"This replaces your request to run it until {date(requests[-1].until)}, which still waits."
+    if not costs_nothing(case):
+        references = " and ".join(f"“{payment.reference}”" for payment in payments_in(page, case, len(requests)))
+        paid = f"If you have paid for that ({references})" if references else "If you have paid for that"
+        yield f"{paid}, do not sign: your payment would not count. Wait until the farmer has confirmed it."
+
+
+def _warn_of_dropped_revision(case: Case, after: Case) -> Iterator[str]:
+    if case.proposal and not after.proposal:
+        yield f"It drops revision {case.proposal.number}, which still waits. If you have paid for that, do not sign."
 
 
 def _write_command(case: Case, purpose: Purpose, tid: int, number: int, until: int) -> str:
@@ -224,7 +255,8 @@ def extend_page(page: PageRequest) -> PageData:
     summary: list[tuple[str, Iterable[str]]] = [("Now", [describe_end(page, case)])]
     summary += [("Price", [f"{price} for 30 days"])] if (price := monthly_price(case)) else []
     summary += keep_in_mind(warnings_in(page, case))
-    return {**heading(page, "How long should this app run?", summary), "days": days, "day": day, "problem": problem}
+    typed = {"days": days, "day": day, "problem": problem, "important": list(_warn_of_replacement(page, case))}
+    return {**heading(page, "How long should this app run?", summary), **typed}
 
 
 def remind_page(page: PageRequest) -> PageData:

@@ -21,7 +21,18 @@ def find_suspension_buttons(page: PageRequest, case: Case) -> PageData:
         suspensions = [entry for entry in suspensions if entry.farmer in farmers and not entry.by_operator]
     is_own = page.caller.tid == case.reservation.customer_tid
     has_running_part = not all(case.terms.find_suspension(farmer) for farmer in farmers)
-    return {"may_suspend": has_running_part and not is_own, "may_resume": bool(suspensions)}
+    return {
+        "may_suspend": has_running_part and not is_own and _is_possible(page, Purpose.suspend),
+        "may_resume": bool(suspensions) and _is_possible(page, Purpose.resume),
+    }
+
+
+def _is_possible(page: PageRequest, purpose: Purpose) -> bool:
+    event = _make_event(page, purpose, 0 if page.may_delete else page.caller.tid)
+    try:
+        return rules.apply(page.case, event, page.deadline_time).changed
+    except (Conflict, PermissionDenied):
+        return False
 
 
 def suspend_page(page: PageRequest) -> PageData:

@@ -27,14 +27,14 @@ def compose_page(page: PageRequest) -> PageData:
     """Return the data of the form, or of the review if the submitted file is valid."""
     planner = changeable(page)
     owner = str(page.caller)
-    given = with_secrets(page.form or QueryParams(), owner)
+    given = with_secrets(page.form or QueryParams(), owner, page.site.form_key)
     form = _FileForm(planner, given)
     is_sent = given.get("do") == "review"
     if is_sent and (plan := form.revise()):
         fields = QueryParams([(name, text) for name, text in given.multi_items() if name != "do"])
         remarks = [*form.list_notes(), *map(_name_unused_volume, plan.change.remarks)]
-        return own_review(page, plan, "Change", without_secrets(fields, owner), remarks=remarks)
-    kept = boxed(form.variables.secrets(), owner)
+        return own_review(page, plan, "Change", without_secrets(fields, owner, page.site.form_key), remarks=remarks)
+    kept = boxed(form.variables.secrets(), owner, page.site.form_key)
     return {**about(page), "form": form, "errors": form.errors, "is_sent": is_sent, "kept": kept}
 
 

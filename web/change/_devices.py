@@ -9,9 +9,11 @@ from urllib.parse import quote
 from ... import drafts
 from ...actors import sees_secrets
 from ...actors.transactions._revisions import revisions_of
+from ...drafts.placement._network import entrance_of
 from ...errors import Conflict, NotFound, PermissionDenied, WorkloadManagerError
 from ...models.documents import Data
 from ...rules import MAX_DEVICE_NAME, Case, NextAction
+from ...schema import to_dict
 from ..page._draft_manager import calls_of
 from ..page._labels import sentence_of
 from ..page._site import PageData, PageRequest
@@ -49,6 +51,12 @@ def devices_of(page: PageRequest, case: Case) -> list[ListedDevice]:
                 each.public_key, ListedDevice(*fields, _path(case, each.public_key), number != case.revision)
             )
     return list(found.values())
+
+
+def takes_devices(page: PageRequest, case: Case) -> bool:
+    """Return whether a new device could reach a network of an app."""
+    node_of = calls_of(page).directory.get_node
+    return any(entrance_of(to_dict(network), node_of)[0] for network in case.reservation.data_reservation.networks)
 
 
 def _versions(case: Case) -> list[tuple[int, Data]]:

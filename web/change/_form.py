@@ -180,12 +180,20 @@ class ChangeForm:
         service = self.services[number]
         anew = self.typed_anew(number)
         old = service.fields["secret_environment"]
-        typed = drafts.variables_of(("", f"{line}=" if line in old | anew else line) for line in _lines(text))
+        lines = [f"{line}=" if line in old | anew else line for line in _lines(text)]
+        valid = [line for line in lines if re.match(r"[^\s=]+=", line)]
+        names = dict.fromkeys([*filter(_fits, old | anew), *(line.partition("=")[0] for line in valid)])
+        self.values[f"secrets-{number}"] = "\n".join(f"{name}=" for name in names)  # also after an error
+        typed = drafts.variables_of(("", line) for line in valid)
+        if len(valid) < len(lines):  # such a line can hold a value, so it is neither quoted nor shown again
+            typed = dict.fromkeys(names, "") | typed
         anew |= {name: drafts.seal_for(self._manager, service, value) for name, value in typed.items() if value}
         self._keep_copies(number, {anew[name]: value for name, value in typed.items() if value})
         anew = {name: value for name, value in anew.items() if name in typed}
         self.values[f"secrets-{number}"] = "\n".join(f"{name}=" for name in typed)
         self.values[f"sealed-{number}"] = json.dumps(anew) if anew else ""
+        if len(valid) < len(lines):
+            raise InputError("a line was not NAME=VALUE, with no space before =, and was left out; type it again")
         if empty := [name for name in typed if name not in old | anew]:
             raise InputError(f"{empty[0]} is new, and has no value")
         return {name: value for name, value in (old | anew).items() if name in typed or not _fits(name)}

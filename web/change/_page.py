@@ -14,6 +14,7 @@ from ...rules import NextAction
 from ..page._draft_manager import calls_of
 from ..page._labels import sentence_of, title_of
 from ..page._site import PageData, PageRequest
+from ..page._takeovers import TAKE_OVER, list_unasked_takeovers
 from ._diff import in_short, name_of
 from ._form import ChangeForm
 from ._review import own_review
@@ -66,15 +67,22 @@ def change_page(page: PageRequest) -> PageData:
     is_stale = given.get("version", shown) != shown
     form = ChangeForm(planner.manager, present, QueryParams() if is_stale else given)
     is_sent = given.get("do") == "review"
+    holders = dict[str, str]()
     if is_stale:
         form.errors["all"] = f"The app was changed meanwhile. The form has revision {shown}: type your change again."
     elif is_sent:
         try:
             edits = form.edits()
             if not form.errors and (plan := planner.plan_edits(edits)).text:
-                typed = [*form.values.items(), ("version", shown)]
-                remarks = [*plan.change.remarks, *_describe_moves(edits, plan.change)]
-                return own_review(page, plan, "Change", typed, remarks=remarks)
+                names = {site.name for site in rules.sites_of(plan.text)} - {
+                    site.name for site in present.latest_sites()
+                }
+                holders = list_unasked_takeovers(planner.manager, page.case.reservation.customer_tid, names, given)
+                if not holders:
+                    typed = [*form.values.items(), ("version", shown)]
+                    remarks = [*plan.change.remarks, *_describe_moves(edits, plan.change)]
+                    return own_review(page, plan, "Change", typed, remarks=remarks)
+                form.errors["all"] = TAKE_OVER
         except WorkloadManagerError as error:
             form.note(error)
         if not form.errors:
@@ -86,6 +94,7 @@ def change_page(page: PageRequest) -> PageData:
     return {
         **about(page),
         "form": form,
+        "holders": holders,
         "version": shown,
         "errors": form.errors,
         "is_sent": is_sent,

@@ -111,6 +111,20 @@ class FarmForm:
         self.errors["grace"] = f"Type a time of up to {span(MAX_GRACE)}, such as 7 days, or 0."
         return None
 
+    def overwrites(self, farm: FarmEntry) -> bool:
+        """Return whether saving would replace anything that a farm has. The same form, sent twice, does not."""
+        stored = _format_fields(self._page, farm)
+        has_other_texts = any(stored[name] not in ("", self.typed[name]) for name in ("town", "account", "contact"))
+        if has_other_texts or "cru" not in stored:
+            return has_other_texts
+        tariff = self._tariff
+        if tariff is None or tariff.currency != stored["currency"]:
+            return True
+        has_other_grace = (DEFAULT_GRACE if self._grace is None else self._grace) != parse_grace(stored["grace"])
+        return has_other_grace or any(
+            Decimal(stored.get(name, stored["sru"])) != getattr(tariff, name) for name in _PRICES
+        )
+
     def save(self, farm: FarmEntry | None) -> int:
         """Update a farm, or create one for the user. Return its id, or 0 after validation errors."""
         typed = self.typed

@@ -3,41 +3,28 @@
 from collections.abc import Sequence
 
 from ...common.amounts import deadline_in
-from ...common.words import as_sentence, span
+from ...common.words import as_sentence, date, span
 from ...directory import NodeCapacity
 from ...errors import Conflict, InputError
 from ...models.documents import NodeEntry
+from ...rules import AVAILABLE
 from ..page._farm_access import ask_to_manage
 from ..page._labels import natural_key
+from ..page._node_state import NodeKind, liveness_of, node_state
 from ..page._pools import list_pool_meters, percent_of
 from ..page._site import PageData, PageRequest, Redirect, node_path
 
-_UNAPPROVED = "Waiting for approval"
-_PAUSED = "Paused"
-_OFFLINE = "Offline"
-_ONLINE = "Online"
-_MARKS = {_UNAPPROVED: "wait", _OFFLINE: "bad", _PAUSED: "open", _ONLINE: "ok"}
-"""The states of a machine with their symbols, the most urgent first."""
+_PAUSES = {
+    NodeKind.PAUSED: "no new orders",
+    NodeKind.RETIRING: "no new orders",
+    NodeKind.RETIRED: "its apps are suspended, and run again if you resume it",
+}
 _GIB = 1024  # in MiB
-
-
-def liveness_of(page: PageRequest, node: NodeCapacity) -> str:
-    """Return ``offline``, ``never`` (seen), or "" for a node that polls."""
-    has_polled = node.availability.seen or node.node_id in page.site.context.meters.polls.times
-    if not has_polled and not any(node.total):
-        return "never"
-    return "offline" if node.is_silent else ""
-
-
-def _word(page: PageRequest, node: NodeCapacity) -> str:
-    if node.availability.waits:
-        return _UNAPPROVED
-    return _OFFLINE if liveness_of(page, node) else _PAUSED if node.availability.paused else _ONLINE
 
 
 def urgency(page: PageRequest, node: NodeCapacity) -> int:
     """Return a sort key that puts unapproved and offline nodes first. Pausing a node does not move it."""
-    return min(list(_MARKS).index(_word(page, node)), 2)
+    return min(node_state(page, node).kind, NodeKind.RETIRED)
 
 
 def sort_by_name(page: PageRequest, nodes: Sequence[NodeCapacity]) -> list[NodeCapacity]:
@@ -50,10 +37,10 @@ def machine_of(page: PageRequest, node: NodeCapacity) -> PageData:
     """Return a node's row on the page of its farm: state, notes, and reserved capacity."""
     offer = node.availability
     liveness = liveness_of(page, node)
-    word = _word(page, node)
+    state = node_state(page, node)
     notes = [
         {"never": "has not reported yet", "offline": f"last heard {span(page.now - node.seen)} ago"}.get(liveness),
-        offer.paused and ("no new orders" if word == _PAUSED else "paused"),
+        offer.paused and _PAUSES.get(state.kind, f"retires {date(offer.retires)}" if offer.retires else "paused"),
         offer.gateway and f"serves *.{offer.gateway}",
     ]
     total = node.total
@@ -72,7 +59,7 @@ def machine_of(page: PageRequest, node: NodeCapacity) -> PageData:
     return {
         "id": node.node_id,
         "path": node_path(node.node_id),
-        "state": {"word": word, "mark": _MARKS[word]},
+        "state": state,
         "notes": list(filter(None, notes)),
         "offer": offer,
         "usage": list_pool_meters([offer.pool]) if offer.pool else meters,
@@ -113,18 +100,29 @@ def retire_page(page: PageRequest) -> PageData:
         Redirect: the node, once it is paused.
     """
     node = _own_node(page)
-    typed = {"reason": "", "retires": ""}
+    offer = page.site.context.availability_of({node.node_id}).get(node.node_id, AVAILABLE)
+    stored = {"reason": offer.reason, "retires": _format_day(offer.retires)}
+    typed = stored
     errors = {}
     if page.form is not None:
         typed = {name: page.form.get(name, "").strip() for name in typed}
         try:
-            retires = deadline_in(typed["retires"], page.now, path="retires") if typed["retires"] else 0
+            if typed["retires"] == stored["retires"]:
+                retires = 0  # the call then keeps the date, even one that has passed
+            elif typed["retires"]:
+                retires = deadline_in(typed["retires"], page.now, path="retires")
+            else:
+                raise InputError("to call the retirement off, resume the node on its page", path="retires")
             page.calls.nodes_pause(node_id=node.node_id, reason=typed["reason"], retires=retires)
         except InputError as error:
             errors[error.path] = as_sentence(error.message)
         else:
             raise Redirect(node_path(node.node_id))
     return {"node": node, "path": node_path(node.node_id), "typed": typed, "errors": errors, "is_sent": bool(errors)}
+
+
+def _format_day(seconds: int) -> str:
+    return date(seconds).removesuffix(" UTC").removesuffix(" 00:00") if seconds else ""
 
 
 def approve_page(page: PageRequest) -> PageData:

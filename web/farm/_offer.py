@@ -36,7 +36,7 @@ def offer_page(page: PageRequest) -> PageData:
 def _create(page: PageRequest, form: FarmForm, farms: list[FarmEntry]) -> int:
     """Create the farm and return its id; 0 after validation errors. Submitting twice creates one farm."""
     known = next((farm for farm in farms if same_name(farm.name) == same_name(form.typed["name"])), None)
-    if known and page.calls.nodes_list(farm_id=known.id, limit=1).nodes:
+    if known and (form.overwrites(known) or page.calls.nodes_list(farm_id=known.id, limit=1).nodes):
         form.errors["name"] = "You have a farm with this name already. Choose another one."
     if farm_id := form.save(known):
         trusted = [] if form.has_price else [page.caller.tid]

@@ -18,7 +18,7 @@ from ..app._payments import payment_data
 from ..page._farm_access import ask_to_log_in, farms_of_farmer, own_farm, unit_price
 from ..page._labels import line_of
 from ..page._site import Download, PageData, PageRequest, Redirect
-from ..page._state import app_state
+from ..page._state import app_ending, app_state
 from ..page._waiting import Task, waiting_for
 from ._accept import describe_limits
 from ._machines import machine_of, sort_by_name, urgency
@@ -69,7 +69,10 @@ def _farm_data(page: PageRequest, farm: FarmEntry) -> PageData:
         "number_of_machines": len(nodes),
         "page_number": page_number,
         "pages": pages,
-        "apps": [(case, line_of(case), app_state(page, case)) for case in page.cases(apps[:_MAX_APPS])],
+        "apps": [
+            (case, line_of(case), app_state(page, case), app_ending(page, case))
+            for case in page.cases(apps[:_MAX_APPS])
+        ],
         "number_of_apps": len(apps),
         "max_counted": _MAX_COUNTED,
         "earnings": _earnings(page, earnings),

@@ -9,8 +9,9 @@ from ...directory import NodeCapacity, capacity_of_nodes, total_capacity
 from ...rules.hosting._traffic import describe_traffic
 from ...rules.status._node_warnings import NODE_WARNINGS, list_warnings
 from ...rules.status._pools import label_app
-from ..farm._machines import liveness_of, sort_by_name
+from ..farm._machines import sort_by_name
 from ..page._farm_access import manages
+from ..page._node_state import NodeKind, liveness_of, node_state
 from ..page._pools import format_used, list_pool_meters, percent_of
 from ..page._site import PageData, PageRequest, node_path
 from ._reservation_list import list_rows
@@ -21,6 +22,7 @@ _MAX_DRAWN = 500
 _SMALL_FROM = 200
 """Farms with more nodes have small squares."""
 _MAX_NAMED = 5
+_LEAVING = (NodeKind.RETIRING, NodeKind.RETIRED)
 _RESOURCES = (("cpu", "CPU", "cores"), ("memory", "Memory", "MiB"), ("ssd", "SSD", "GiB"), ("hdd", "Disk", "GiB"))
 
 
@@ -53,12 +55,15 @@ def _farm(page: PageRequest, nodes: Sequence[NodeCapacity], limit: int) -> PageD
     liveness_by_id = {each.node_id: liveness_of(page, each) for each in nodes}
     farmer = page.person(location.farmer_tid)
     shown = nodes if len(nodes) <= limit else [each for each in nodes if liveness_by_id[each.node_id]][:limit]
+    states = {each.node_id: node_state(page, each) for each in nodes}
+    leaving = [(node_id, state) for node_id, state in states.items() if state.kind in _LEAVING]
     offline = [each for each in nodes if liveness_by_id[each.node_id] == "offline"]
+    offline = [each for each in offline if states[each.node_id].kind is not NodeKind.RETIRED]
     waiting = [each for each in nodes if each.availability.waits and each not in offline]
     named = waiting[:_MAX_NAMED]
     notes = [(each.node_id, f"{page.node(each.node_id)} waits until {farmer} approves it") for each in named]
     notes += [(each.node_id, _offline_note(page, each)) for each in offline[: _MAX_NAMED - len(named)]]
-    paused = [each.node_id for each in nodes if each.availability.paused]
+    paused = [each.node_id for each in nodes if each.availability.paused and states[each.node_id].kind not in _LEAVING]
     return {
         "id": nodes[0].farm_id,
         "name": location.farm,
@@ -70,6 +75,8 @@ def _farm(page: PageRequest, nodes: Sequence[NodeCapacity], limit: int) -> PageD
         "more": len(waiting) + len(offline) - len(notes),
         "paused": [(node_id, page.node(node_id)) for node_id in paused[:_MAX_NAMED]],
         "more_paused": max(len(paused) - _MAX_NAMED, 0),
+        "leaving": [(node_id, page.node(node_id), state.word) for node_id, state in leaving[:_MAX_NAMED]],
+        "more_leaving": max(len(leaving) - _MAX_NAMED, 0),
         "manages": manages(page, location.farmer_tid),
         "meters": _meters(nodes),
     }
@@ -100,7 +107,8 @@ def _square(page: PageRequest, node: NodeCapacity, liveness: str) -> PageData:
     if liveness:
         label = "never seen" if liveness == "never" else f"offline for {span(page.now - node.seen)}"
     if node.availability.paused:
-        label += ", paused"
+        state = node_state(page, node)
+        label += f", {state.word}" if state.kind in _LEAVING else ", paused"
     return {
         "id": node.node_id,
         "name": page.node(node.node_id),
@@ -156,6 +164,7 @@ def node_page(page: PageRequest) -> PageData:
         "id": node_id,
         "farm": location,
         "farmer": page.person(location.farmer_tid),
+        "doing": node_state(page, node),
         "offline": liveness == "offline",
         "availability": node.availability,
         "traffic": describe_traffic(node.availability.features, node.availability.bandwidth),

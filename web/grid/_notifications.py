@@ -27,9 +27,16 @@ def notify_page(page: PageRequest) -> PageData:
         service = form.get("service", "") if about else ""
         address = form.get("address", "").strip()
         try:
+            if address not in ("", preferences.address) and not service:
+                raise InputError("is saved only with a way to send messages, and one kind of them; choose those")
             page.calls.users_set_notifications(tid=tid, about=about, service=service, address=address)
         except InputError as error:
-            typed = {"service": service, "address": address, "about": about, "services": preferences.services}
+            typed = {
+                "service": form.get("service", ""),
+                "address": address,
+                "about": about,
+                "services": preferences.services,
+            }
             return {"preferences": typed, "problem": f"The address {error.message}."}
         raise Redirect("/notifications")
     return {"preferences": preferences, "problem": ""}

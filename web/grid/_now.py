@@ -7,14 +7,16 @@ from typing import NamedTuple
 
 from ...actors import Happened
 from ...bcdb import Filter
-from ...common.words import DAY, HOUR, count, span
+from ...common.words import DAY, HOUR, count, date, span
 from ...models.replies import AttentionActor
 from ...rules import PURPOSE_OF, SIGNING, Case, NextAction, is_free
 from ...rules.lifecycle._renewing import compute_renewal_time
+from ...rules.status._states import RunState
 from ..page._history import Line, lines_of
 from ..page._labels import ACTS, line_of, natural_key, noun_of, one_line
 from ..page._parts import first_failure, items_of
 from ..page._site import NO_LIMIT, PageData, PageRequest, node_path, task_path
+from ..page._state import app_ending, app_state
 
 _FIRST_ROWS = 7
 """People and nodes that are shown without "Show all"."""
@@ -29,6 +31,7 @@ _MAX_MESSAGE_LENGTH = 200
 _MAX_ROWS = 500
 """More people and nodes would make the page slow."""
 _MAX_DEADLINES = 20_000
+_AT_REST = (RunState.SUSPENDED, RunState.EXPIRED)
 _MAX_NEWS = 7
 _MAX_EVENTS = 5000  # that are searched for news; most can be the progress of pulls
 
@@ -80,12 +83,19 @@ def now_page(page: PageRequest) -> PageData:
 def _first(page: PageRequest, actor: AttentionActor) -> tuple[str, int, str, str]:
     """Return the person with the earliest deadline, the reservation's id and title, and what the deadline does."""
     (case,) = page.cases(actor.reservations[:1])
-    return page.person(int(actor.who)), case.reservation.id, line_of(case), _otherwise(page, actor, "becomes invalid")
+    return (
+        page.person(int(actor.who)),
+        case.reservation.id,
+        line_of(case),
+        _otherwise(page, actor, case, "becomes invalid"),
+    )
 
 
-def _otherwise(page: PageRequest, actor: AttentionActor, invalid: str) -> str:
+def _otherwise(page: PageRequest, actor: AttentionActor, first: Case, invalid: str) -> str:
     """Describe what happens when an actor's deadline passes. ``invalid`` is the verb for a missing signature."""
     does = invalid if PURPOSE_OF.get(actor.does) in SIGNING.values() else "ends"
+    if actor.does == "end" and page.states(first).app in _AT_REST:
+        does = "is erased"
     return f"{does} in {page.left(actor.until)}"
 
 
@@ -180,6 +190,8 @@ def _actor(page: PageRequest, actor: AttentionActor) -> Actor:
         several = several if all(free) and actor.number == len(free) else mixed
     if actor.does == "look":
         return _failure(page, name, cases[0])
+    if actor.does == "end" and any(page.states(case).app is RunState.SUSPENDED for case in cases):
+        one, several = "has a suspended app, and can copy its data", "has {} apps that are suspended or end soon"
     first = cases[0].reservation.id
     purpose = PURPOSE_OF.get(actor.does)
     link, button = (f"/remind?person={actor.who}", "Remind…") if purpose else (f"/reservations/{first}", "View")
@@ -190,13 +202,20 @@ def _actor(page: PageRequest, actor: AttentionActor) -> Actor:
         icon="person" if actor.does in _WITHOUT_MONEY or any(free) else "coin",
         who=name,
         does=one if actor.number == 1 else several.format(actor.number),
-        reservations=[(case.reservation.id, line_of(case)) for case in cases],
+        reservations=[(case.reservation.id, _label(page, case)) for case in cases],
         note="",
-        due=_otherwise(page, actor, "invalid") if actor.until else "",
+        due=_otherwise(page, actor, cases[0], "invalid") if actor.until else "",
         is_urgent=actor.urgent,
         link=link,
         button=button,
     )
+
+
+def _label(page: PageRequest, case: Case) -> str:
+    """Return the title of a reservation, with its state and the day of its erasure if it no longer runs."""
+    doing = app_state(page, case)
+    ending = app_ending(page, case) if doing.kind in _AT_REST else None
+    return f"{line_of(case)}: {doing.word}, {ending.verb} {date(ending.time)}" if ending else line_of(case)
 
 
 def _failure(page: PageRequest, name: str, case: Case) -> Actor:

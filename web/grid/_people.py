@@ -79,7 +79,7 @@ def person_page(page: PageRequest) -> PageData:
         "tid": tid,
         "name": page.person(tid),
         "waiting": waiting,
-        "orders": [each for each in orders if each["ends"] or each["id"] not in listed],
+        "orders": [each for each in orders if each["ending"] or each["id"] not in listed],
         "older": older,
         "farms": farms_of(page, nodes),
     }

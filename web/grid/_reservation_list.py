@@ -1,37 +1,34 @@
-"""The page "Reservations", the rows of all lists of reservations, and the search."""
+"""The page "Reservations", and the rows of all lists of reservations."""
 
-import re
-from contextlib import suppress
 from itertools import islice
 from typing import NamedTuple
-from urllib.parse import quote
 
 from ... import rules
 from ...bcdb import Filter
 from ...common.words import count, span
-from ...errors import InputError, NotFound
+from ...errors import InputError
 from ...rules import SIGNING, Case, NextAction, Purpose
+from ...rules.status._states import RunState
 from ..page._labels import STATES, kinds_of, title_of
 from ..page._money import state_word
-from ..page._site import PageData, PageRequest, Redirect
+from ..page._site import PageData, PageRequest
+from ..page._state import State, app_ending, app_state
 
 _PAGE_SIZE = 50
 _MAX_READ = 1000
 _URGENT = "look"
-_RESERVATION = re.compile(r"#?\s*([0-9]{1,18})(-[0-9]{1,9})?")
 
 
 class Progress(NamedTuple):
     """The progress of a reservation."""
 
-    part: str = ""  # progress in this state, such as ``1 of 2``
+    part: str = ""  # such as ``1 of 2``, or the state of a deployed app
     waits_for: str = ""  # whom or what it waits for; empty for nothing
     is_stuck: bool = False  # whether there is a problem with its workloads
     problem: str = ""  # what went wrong, if waiting does not help
-    all_run: bool = False
 
 
-def _progress_of(page: PageRequest, case: Case) -> Progress:
+def _progress_of(page: PageRequest, case: Case, doing: State) -> Progress:
     """Return the progress of a reservation."""
     tasks = rules.tasks_of(case)
     if case.state in SIGNING:
@@ -40,11 +37,12 @@ def _progress_of(page: PageRequest, case: Case) -> Progress:
         return Progress(problem=f"it {rules.why_invalid(case, page.person) or 'was not signed in time'}")
     if case.state is NextAction.deleted:
         return Progress()
+    if doing.kind in (RunState.SUSPENDED, RunState.EXPIRED):
+        return Progress(doing.word, is_stuck=True, problem=doing.reason)
     is_running = case.state is NextAction.deploy
     away = {placement.node_id for placement in case.placements if page.offline_for(placement.node_id)}
     workloads = rules.statuses_of(case, away)
     statuses = ["idle" if workload.stopped or workload.offline else workload.status for workload in workloads]
-    done = statuses.count("ok" if is_running else "deleted")
     failed = statuses.count("error") if is_running else 0
     open_nodes = [task.who for task in tasks if not task.is_of_person]
     lost = case.terms.lost
@@ -54,9 +52,8 @@ def _progress_of(page: PageRequest, case: Case) -> Progress:
         if placement.node_id not in lost and not case.is_ending(*placement.row)
     ]
     offline = next(filter(page.offline_for, [*open_nodes, *used]), "")  # what it reported before may no longer be true
-    all_run = is_running and done == len(statuses)
     went_back = len(rules.reverted(case)) if is_running else 0
-    part = "all run" if all_run and not went_back else f"{done} of {len(statuses)}"
+    part = doing.word if is_running else f"{statuses.count('deleted')} of {len(statuses)}"
     if failed:
         return Progress(part, is_stuck=True, problem=f"{count(failed, 'part')} failed")
     if lost and is_running:
@@ -68,7 +65,7 @@ def _progress_of(page: PageRequest, case: Case) -> Progress:
             part, f"node {page.node(offline)}, offline for {span(page.offline_for(offline))}", is_stuck=True
         )
     if not open_nodes:
-        return Progress(part, rules.who_signs(case, page.person), all_run=all_run)
+        return Progress(part, rules.who_signs(case, page.person))
     first = page.node(open_nodes[0])
     others = f" and {count(len(open_nodes) - 1, 'other node')}" if len(open_nodes) > 1 else ""
     return Progress(part, f"node {first}{others} to report", is_stuck=case.reservation.id in page.urgent)
@@ -78,6 +75,7 @@ def row_of(page: PageRequest, case: Case) -> PageData:
     """Return the data of a reservation for a list."""
     reservation = case.reservation
     state = case.state.name
+    doing = app_state(page, case)
     return {
         "id": reservation.id,
         "title": title_of(case),
@@ -86,10 +84,11 @@ def row_of(page: PageRequest, case: Case) -> PageData:
         "state": state,
         "state_word": state_word(case, state),
         "step": STATES.index(state) if state in STATES else -1,  # the index of its state; -1 if it has ended
-        "progress": _progress_of(page, case),
+        "progress": _progress_of(page, case, doing),
+        "doing": doing,
         "is_urgent": reservation.id in page.urgent,
         "due": f"in {page.left(rules.next_deadline(case))}" if case.state in SIGNING else "",
-        "ends": case.ends if case.state is NextAction.deploy and page.shows_end(case) else 0,
+        "ending": app_ending(page, case),
     }
 
 
@@ -148,30 +147,3 @@ def list_rows(
             older = cases[_PAGE_SIZE].reservation.id
         cases = cases[:_PAGE_SIZE]
     return [row_of(page, case) for case in cases], older
-
-
-def find(page: PageRequest) -> PageData:
-    """Redirect to what matches the search, keeping the chosen state; return the search text if nothing does.
-
-    Raises:
-        Redirect: the page of the match.
-    """
-    text, state = (page.request.query_params.get(name, "").strip(" \u2068\u2069") for name in ("q", "state"))
-    lists = f"/reservations?{f'state={quote(state)}&' if state else ''}"
-    if not text:
-        raise Redirect(lists.rstrip("?&"))
-    if match := _RESERVATION.fullmatch(text.replace(",", "")):
-        raise Redirect(f"/reservations/{int(match[1])}")
-    for user in page.calls.users_list(name=text).users:
-        raise Redirect(f"{lists}customer={user.id}" if state else f"/people/{user.id}")
-    for farm in page.calls.farms_list().farms:
-        if farm.name.casefold() == text.casefold():
-            raise Redirect(f"/nodes?farm={farm.id}")
-    with suppress(NotFound):
-        node_id = quote(page.calls.nodes_resolve(name=text).node_id, safe="")
-        raise Redirect(f"{lists}node={node_id}" if state else f"/nodes/{node_id}")
-    if "." in text:
-        with suppress(InputError):
-            for reservation in page.calls.reservation_list(site=text, state="deploy", order="newest").reservations:
-                raise Redirect(f"/reservations/{reservation.id}")
-    return {"text": text}

@@ -65,6 +65,7 @@ class OrderForm(ABC):
         self.requirements = Requirements()
         self.needs = list[Part]()
         self.names = list[Publication]()
+        self.takeovers = dict[str, str]()  # the other app of each public name that the review has asked about
         self.own_copies = dict[str, str]()  # of the sealed values, for the customer; `draft` makes them
         self.passwords = dict[str, str]()  # those that `draft` has made up, by the name of their database
         for kind in self.PARTS:
@@ -81,6 +82,10 @@ class OrderForm(ABC):
         """Return the fields of a new part, with their defaults."""
         unlimited = ("cpu", "memory") if self.is_pooled else ()
         return {name: "" if name in unlimited else default for name, default in self.PARTS[kind].items()}
+
+    def remove_part(self, kind: str, number: int) -> None:
+        """Remove a part, given its number from 1."""
+        del self.parts[kind][number - 1]
 
     def read(self) -> None:
         """Parse the fields into `requirements`, and record validation errors. It can be called again."""

@@ -72,6 +72,13 @@ class ImageForm(OrderForm):
         self.postgres: PostgresPart | None = None
         self._copies: dict[str, list[Copy]] = {}  # of each container, volume and zdb, in the order of the draft
 
+    def remove_part(self, kind: str, number: int) -> None:
+        """Remove a part. Each volume stays with its service; those of a removed one are used by none."""
+        super().remove_part(kind, number)
+        for disk in self.parts["disk"] if kind == "container" else ():
+            if (user := _read_user(disk)) >= number:
+                disk["user"] = str(user - 1 if user > number else 0)
+
     def suggest_image(self) -> None:
         """Give the last service an image that this grid can run. Call it after `read`."""
         with suppress(WorkloadManagerError):  # no node has capacity
@@ -158,7 +165,7 @@ class ImageForm(OrderForm):
         for index, typed in enumerate(self.parts["disk"], 1):
             with self.field(f"size-{index}"):
                 size = size_of(typed["size"], "GiB")
-                user = int(typed["user"]) if re.fullmatch("[0-9]{1,3}", typed["user"]) else 0
+                user = _read_user(typed)
                 if 0 < user <= len(containers):
                     one = containers[user - 1]
                     path = typed["path"].strip() or f"/disk{index}"
@@ -297,6 +304,11 @@ class ImageForm(OrderForm):
         name = next((_FIELDS[key] for key in reversed(keys) if key in _FIELDS), "")
         kind = next((kind for kind, fields in self.PARTS.items() if name in fields), "")
         return f"{name}-{number + 1}" if number < len(self.parts.get(kind, ())) else "all"
+
+
+def _read_user(disk: Mapping[str, str]) -> int:
+    """Return the number of the service that uses a volume; 0 for none."""
+    return int(disk["user"]) if re.fullmatch("[0-9]{1,3}", disk["user"]) else 0
 
 
 def _warn_of_folder(service: _Container) -> Iterator[str]:

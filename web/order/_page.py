@@ -48,7 +48,7 @@ def order_page(page: PageRequest) -> PageData:
             return data
     except WorkloadManagerError as error:
         form.note(error)
-    kept = boxed(form.secrets(), owner)
+    kept = boxed(form.secrets(), owner, page.site.form_key)
     is_compose = isinstance(form, ComposeForm)
     shows_errors = does or (earlier and page.form is None)  # not during live updates of the prices
     unit, length = ("hour", HOUR) if form.once["unit"] == "hours" else ("day", DAY)
@@ -97,7 +97,7 @@ def _form_of(page: PageRequest, calls: Manager, owner: str) -> tuple[OrderForm, 
     if page.form is None:  # URLs end up in logs, so secrets in them are ignored
         given = QueryParams([pair for pair in query.multi_items() if not is_secret(pair[0])])
     else:
-        given = with_secrets(page.form, owner)
+        given = with_secrets(page.form, owner, page.site.form_key)
     if "compose" in given:
         return ComposeForm(given, calls, page.deadline_time, is_pooled=page.has_only_pools), None
     earlier = Earlier(page, again) if (again := page.number("again", given)) else None
@@ -111,8 +111,8 @@ def _change_parts(page: PageRequest, form: OrderForm) -> str:
     kind, _, number = form.given.get("drop", "").partition("-")
     if page.form is None and not any(parts for kind, parts in form.parts.items() if kind != "computer"):
         added = "container"
-    if kind in form.PARTS:
-        form.parts[kind] = [each for index, each in enumerate(form.parts[kind], 1) if str(index) != number]
+    if kind in form.PARTS and number in map(str, range(1, len(form.parts[kind]) + 1)):
+        form.remove_part(kind, int(number))
     if added not in form.PARTS:
         return ""
     form.parts[added].append(form.make_part(added))

@@ -22,10 +22,11 @@ from ...rules.money._prices import compute_rates
 from ...rules.status._reach import describe_reach
 from ...rules.status._renewals import describe_consent
 from ..page._advice import reword_advice
-from ..page._labels import sentence_of
+from ..page._labels import part_label, sentence_of
 from ..page._money import sum_of
 from ..page._sign_summary import afterwards, keep_in_mind, signing, summary_of, terms_of_order
 from ..page._site import PageData, PageRequest, sign_path
+from ..page._takeovers import TAKE_OVER, list_unasked_takeovers
 from ..page._warnings import warnings_in
 from ._form import OrderForm, person_of
 from ._places import Offer
@@ -63,6 +64,10 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
     draft = form.draft(tid, more, takes_names=all("options" in node.features for node in offer.nodes))
     with form.locating():
         checked, notes = review_draft(calls, tid, name, draft, form.own_copies)
+    form.takeovers = list_unasked_takeovers(calls, tid, [site.name for site in checked.status.sites], form.given)
+    if form.takeovers:
+        form.errors["all"] = TAKE_OVER
+        return None
     default_renewal = [] if form.once["time"] else add_default_renewal(calls, checked)
     made = checked.reservation
     case = _case_of(page, checked)
@@ -87,7 +92,7 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
         "json": made.json,
         "token": token_urlsafe(),
         "access": draft.access,
-        "typed": without_secrets(fields, str(page.caller)),
+        "typed": without_secrets(fields, str(page.caller), page.site.form_key),
     }
 
 
@@ -113,6 +118,7 @@ def _summarize(
         "ignored": remarks.ignored,
         "summary": [
             *summary_of(page, case, is_whole=True),
+            *_describe_mounts(case),
             *form.list_rows(),
             *_records(calls, checked.status.sites),
             *terms.items(),
@@ -120,6 +126,22 @@ def _summarize(
             *([("Afterwards", steps)] if len(steps) > 1 else ()),  # the last step is that it starts
         ],
     }
+
+
+def _describe_mounts(case: Case) -> Iterator[tuple[str, list[str]]]:
+    """Yield the row that says where each volume is mounted."""
+    data = case.reservation.data_reservation
+    lines = []
+    for volume in data.volumes if data.containers else ():
+        places = [
+            f"{mount.mountpoint} in {part_label(case, container.workload_id)}"
+            for container in data.containers
+            for mount in container.volumes
+            if mount.volume_id == f"-{volume.workload_id}"
+        ]
+        lines.append(f"{part_label(case, volume.workload_id)}: {', '.join(places) or 'no service uses it'}")
+    if lines:
+        yield "Mounted", lines
 
 
 def _name_of(calls: Manager, form: OrderForm, tid: int) -> str:
@@ -160,7 +182,7 @@ def _sort_remarks(case: Case, lines: Iterable[str]) -> _Remarks:
     for line in lines:
         if line in reach or _ABOUT_ROUTE.search(line):
             continue
-        if line.startswith("Warning: "):
+        if line.startswith(("Warning: ", "The visitors of ")):
             remarks.warnings.append(reword_advice(line))
         elif ": is ignored: " in line:
             remarks.ignored.append(line)

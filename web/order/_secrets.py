@@ -1,13 +1,12 @@
 """Keeps secrets out of the HTML of the order form.
 
-Between two pages, they travel in the hidden field ``kept``, encrypted with a key that only this process has. It
-decrypts them only for the same user. After a restart, the user has to type them again.
+Between two pages, they travel in the hidden field ``kept``, encrypted with a key of the server. It decrypts them
+only for the same user.
 """
 
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from secrets import token_bytes
 
 import msgspec
 from nacl.encoding import URLSafeBase64Encoder
@@ -18,7 +17,6 @@ from starlette.datastructures import QueryParams
 VARIABLE = "variable."
 """The prefix of the fields for the variables of a Compose file."""
 
-_BOX = SecretBox(token_bytes(SecretBox.KEY_SIZE))
 _Content = tuple[str, list[tuple[str, str]]]  # the owner, and the secret fields
 
 
@@ -33,32 +31,32 @@ def read_digest_key(fields: QueryParams) -> bytes:
     return bytes.fromhex(text) if re.fullmatch("[0-9a-f]{64}", text) else b""
 
 
-def boxed(fields: QueryParams, owner: str) -> str:
+def boxed(fields: QueryParams, owner: str, key: bytes) -> str:
     """Encrypt the secret fields for one user; return "" if they are all empty."""
     hidden = [(name, value) for name, value in fields.multi_items() if is_secret(name)]
     if not any(value for _, value in hidden):
         return ""
-    return _BOX.encrypt(msgspec.msgpack.encode((owner, hidden)), encoder=URLSafeBase64Encoder).decode()
+    return SecretBox(key).encrypt(msgspec.msgpack.encode((owner, hidden)), encoder=URLSafeBase64Encoder).decode()
 
 
-def without_secrets(fields: QueryParams, owner: str) -> list[tuple[str, str]]:
+def without_secrets(fields: QueryParams, owner: str, key: bytes) -> list[tuple[str, str]]:
     """Return the fields for a hidden form, with the secret ones encrypted in ``kept``."""
     shown = [(name, value) for name, value in fields.multi_items() if not is_secret(name) and name != "kept"]
-    return [*shown, ("kept", boxed(fields, owner))]
+    return [*shown, ("kept", boxed(fields, owner, key))]
 
 
-def after_login(fields: QueryParams) -> list[tuple[str, str]]:
+def after_login(fields: QueryParams, key: bytes) -> list[tuple[str, str]]:
     """Return the hidden fields with which the login page resumes an order after a session has expired."""
     owner = fields.get("owner", "")
-    passed = without_secrets(with_secrets(fields, owner), owner)
+    passed = without_secrets(with_secrets(fields, owner, key), owner, key)
     return [*(each for each in passed if each[0] != "do"), ("do", "review")]
 
 
-def with_secrets(fields: QueryParams, owner: str) -> QueryParams:
+def with_secrets(fields: QueryParams, owner: str, key: bytes) -> QueryParams:
     """Return the fields, with the decrypted value for each secret that was not typed again."""
     kept = QueryParams()
-    with suppress(CryptoError, ValueError):  # it is missing, or from before a restart
-        content = _BOX.decrypt(fields.get("kept", "").encode(), encoder=URLSafeBase64Encoder)
+    with suppress(CryptoError, ValueError):  # it is missing or damaged
+        content = SecretBox(key).decrypt(fields.get("kept", "").encode(), encoder=URLSafeBase64Encoder)
         whose, hidden = msgspec.msgpack.decode(content, type=_Content)
         kept = QueryParams(hidden if whose == owner else [])
     texts = iter(kept.getlist("secrets"))

@@ -1,8 +1,8 @@
 """What all pages share: the interface to the server, and the request that a page answers."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from copy import copy
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cache, cached_property
 from typing import NamedTuple, Self, TypeAlias
 from urllib.parse import quote, urlencode
@@ -52,6 +52,7 @@ class Site:
         log_in: logs in with a secret, and sets the cookie in the response; raises `PermissionDenied` if it is wrong.
         log_out: ends the session, and removes the cookie.
         health: returns the health of the server.
+        form_key: encrypts the secrets of a form between two pages.
         command_address: returns the address for the command line, and whether it has to log in there.
         operator: who runs the grid, as plain text; may be empty.
         contact: how to reach the operator, as plain text; may be empty.
@@ -61,9 +62,10 @@ class Site:
     context: actors.Context
     ask: Callable[[str, actors.Request], object]
     who: Callable[[HttpRequest], actors.Caller]
-    log_in: Callable[[HttpRequest, str, Response], Response]
-    log_out: Callable[[HttpRequest, Response], Response]
+    log_in: Callable[[HttpRequest, str, Response], Awaitable[Response]]
+    log_out: Callable[[HttpRequest, Response], Awaitable[Response]]
     health: Callable[[], Health]
+    form_key: bytes = field(repr=False)
     command_address: Callable[[HttpRequest], tuple[str, bool]]
     operator: str = ""
     contact: str = ""
@@ -290,6 +292,10 @@ class PageRequest:
         location: documents.Location | None = getattr(farm, "location", None)  # the host's own directory may have none
         town = ", ".join(filter(None, (location.city, location.country))) if location else ""
         return Location(isolated(getattr(farm, "name", "")), isolated(town), farm.threebot_id)
+
+    def has_node(self, node_id: str) -> bool:
+        """Return whether a node is still in the directory, and so has a page."""
+        return bool(self.location(node_id).farmer_tid)
 
     def nodes(self, node_ids: Sequence[str]) -> Mapping[str, str]:
         """Return the names of nodes by id. Nodes without a name have a short id instead."""

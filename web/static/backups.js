@@ -25,7 +25,7 @@ async function review() {
 }
 
 async function saveKey() {
-  await store($("#seed").value.trim(), setup.dataset.name, setup.dataset.key);
+  await store(await readSeed(), setup.dataset.name, setup.dataset.key);
   $("#add-key").reset();
   await review();
 }

@@ -62,7 +62,7 @@ async function offerInvitation(invitation) {
   for (const element of $$("#accept, #more, #add-key")) element.hidden = false;
   $("#more").ontoggle = () => { $("#accept").hidden = $("#more").open; };
   on($("#accept"), async () => acceptInvitation(invitation, await findKey() || await store(newSeed(), name, "", true)));
-  on(form, async () => acceptInvitation(invitation, await store(form.seed.value.trim(), name)));
+  on(form, async () => acceptInvitation(invitation, await store(await readSeed(), name)));
 }
 
 async function openInvitation() {

@@ -47,18 +47,22 @@ async function attempt(button, act) {
   try { await act(); } catch (error) { $("#problem").textContent = explain(error); }
   button.disabled = false;
 }
-const on = (form, act) => form?.addEventListener("submit", event => { event.preventDefault(); attempt($("button.first", form), act); });
+const on = (form, act) => form?.addEventListener("submit", event => { event.preventDefault(); attempt($("button.first", form) ?? $("button", form), act); });
 
+const PATH = /(^|; |\n)(?:json|[a-z]+[._[][\w.[\]]*): /g;  // of a field in a request, which no form shows
 async function send(method, path, body, but = "", more = {}) {
   const reply = await fetch(`${root}api/v2/${path}`, {method, headers: {"content-type": "application/json", ...more}, body: JSON.stringify(body)});
   const answer = await reply.json();
-  if (!reply.ok) throw Object.assign(new Error(`${but}${answer.detail}.`), {status: reply.status});
+  if (!reply.ok) throw Object.assign(new Error(`${but}${answer.detail.replace(PATH, "$1")}.`), {status: reply.status});
   return answer;
 }
 
 // Read a key from a link, the content of a key file, or its 64 digits.
 function parsed(text) {
-  const link = new URLSearchParams(text.split("#")[1]), file = text.trim().startsWith("{") ? JSON.parse(text) : {};
+  const link = new URLSearchParams(text.split("#")[1]);
+  let file = {};
+  try { if (text.trim().startsWith("{")) file = JSON.parse(text); }
+  catch { throw new Error("This key file is cut off or damaged. Choose another copy of it."); }
   return {seed: link.get("key") || file.seed || text.trim(), of: link.get("name") || file.name || "", lock: file.lock};
 }
 
@@ -231,7 +235,10 @@ offer();
 async function offerLogin() {
   const number = await list();
   const form = $("#add-key"), more = $("#more");
-  if ($("#join")) $("#join").hidden = !!number;
+  if ($("#join")) {
+    $("#join").hidden = false;
+    $("#join button").classList.toggle("first", !number);
+  }
   on($("#join"), () => join($("#name").value.trim()));
   if (!form) return;  // the front page
   more.hidden = form.hidden = false;

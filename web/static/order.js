@@ -52,3 +52,26 @@ addEventListener("page", () => {
     if (field === document.activeElement) field.select();  // so that typing replaces it
   }
 });
+
+// Browsers do not restore the parts that were added to a form. So the review keeps its fields in this tab, for the Back button.
+addEventListener("submit", ({target}) => {
+  if (target.id !== "order") return;
+  sessionStorage.draft = `draft ${Date.now()}`;
+  history.replaceState(sessionStorage.draft, "", location.href);
+});
+
+async function restoreOrder(fields) {
+  const reply = await fetch(location.href, {method: "POST", body: new URLSearchParams([...fields, ["do", "change"]])});
+  const restored = $("#order", new DOMParser().parseFromString(await reply.text(), "text/html"));
+  if (!restored) return;
+  $("#order").replaceWith(restored);
+  htmx.process(restored);
+  dispatchEvent(new Event("page"));
+}
+
+addEventListener("pageshow", event => {
+  if (!$("#order") || !(event.persisted || performance.getEntriesByType("navigation")[0].type === "back_forward")) return;
+  const fields = !event.persisted && sessionStorage.getItem(history.state);
+  if (fields) restoreOrder(JSON.parse(fields));
+  else setTimeout(() => htmx.trigger("body", "prices"));  // the browser has kept what was typed, but shows the first prices
+});

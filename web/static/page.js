@@ -124,10 +124,5 @@ addEventListener("keydown", event => {
   if (event.key === "j" || event.key === "k") rows[Math.max(0, Math.min(rows.length - 1, at + (event.key === "j" ? 1 : -1)))]?.focus();
 });
 
-// On the way back to the form for an order, the browser restores what was typed, but shows the first prices.
-addEventListener("pageshow", event => {
-  if ($("#order") && (event.persisted || performance.getEntriesByType("navigation")[0].type === "back_forward")) setTimeout(() => htmx.trigger("body", "prices"));
-});
-
 localize();
 if (location.hash === "#search") $("#search")?.focus();

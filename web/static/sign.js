@@ -81,7 +81,8 @@ async function sign() {
 async function signDeposit() {
   const {key, bytes: text, statement} = form.dataset;
   const signature = hex(await crypto.subtle.sign("Ed25519", await keyOf(key), bytes(text)));
-  await send("POST", "deposits", {json: jsonIn(text), signature}, "Nothing was counted: ");
+  const {counted} = await send("POST", "deposits", {json: jsonIn(text), signature}, "Nothing was counted: ");
+  if (!counted) throw new Error("This has counted already, so the balance stays as it is.");
   location.replace(root + statement);
   return new Promise(() => {});
 }
@@ -92,6 +93,12 @@ async function save() {
   $("#add-key").reset();
   await prepare();
   $(".said, #differs").focus();  // not the button, as Enter may be pressed twice
+}
+
+// For the Back button: see order.js. Secrets are encrypted in these fields.
+if ($("form#terminal [name=token]") && sessionStorage.draft) {
+  const fields = [...new FormData($("form#terminal"))].filter(([name]) => name !== "json" && name !== "token");
+  sessionStorage[sessionStorage.draft] = JSON.stringify(fields);
 }
 
 if (form) {

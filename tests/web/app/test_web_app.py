@@ -77,7 +77,6 @@ def test_an_image_is_shown_as_it_was_typed_and_never_as_another_one(new_world, r
                 "Backups…",
                 "Extend…",
                 "Renewals…",
-                "device…",
                 "again…",
                 "Remind…",
             },

@@ -193,7 +193,7 @@ def test_a_reservation_on_an_offline_node_does_not_look_fine_to_its_customer(new
     new_world.clock.now += 20 * DAY
     assert "has not answered for 20 days Offline" in read("/apps")
     for path in ("/reservations", "/reservations/1"):
-        assert ("for 20 days" in read(path), "Running" in read(path), "all run" in read(path)) == (True, False, False)
+        assert ("for 20 days" in read(path), "Running" in read(path)) == (True, False)
 
 
 def test_nobody_is_offered_to_extend_what_runs_only_on_lost_nodes(new_world, read):

@@ -247,7 +247,7 @@ def test_after_the_part_of_one_farmer_has_ended_the_page_says_what_still_runs(ne
     page = get_new_page(path)
     assert f"20 more days. Extend… The part at grace.3bot has ended It ran until {END}." in page
     assert "Waits for" not in page
-    assert "1 of 2 parts run" in get_new_page(f"/people/{new_world.alice.tid}")
+    assert "Partly ended" in get_new_page(f"/people/{new_world.alice.tid}")
 
 
 def test_a_deleted_reservation_may_have_data_left_on_a_node_that_was_given_up(new_world, get_new_page, running, path):

@@ -1,0 +1,70 @@
+"""Keeps the sessions of people in the store, so that a restart logs nobody out.
+
+The store has only digests of tokens. Nodes log in again by themselves, so their sessions are not kept.
+"""
+
+from collections.abc import Callable
+from secrets import token_bytes
+from typing import NamedTuple
+
+import msgspec
+
+from ..bcdb import Store, Transaction
+from ..bcdb.tables._records import HOST_PREFIX
+
+_SESSIONS = f"{HOST_PREFIX}session"  # a list for each role, the oldest first
+_KEYS = f"{HOST_PREFIX}server_key"
+_MAX_OF_ROLE = 16  # older ones last only until the next restart
+
+
+class StoredSession(NamedTuple):
+    """A login, as a restart finds it."""
+
+    digest: bytes  # of its token
+    role: str
+    until: int  # in Unix time
+    key: bytes  # the public key that logged in; empty for a secret
+    proof: bytes  # a digest of that secret, which only the token can check
+
+
+_decode = msgspec.msgpack.Decoder(list[StoredSession]).decode
+
+
+def read_sessions(store: Store, now: int) -> list[StoredSession]:
+    """Return the sessions that have not expired."""
+    with store.read() as reader:
+        return [session for _, body in reader.documents(_SESSIONS) for session in _decode(body) if session.until > now]
+
+
+def add_session(store: Store, session: StoredSession, now: int) -> None:
+    """Store a session, and drop the expired ones of its role."""
+    _change(store, session.role, lambda stored: [*(old for old in stored if old.until > now), session][-_MAX_OF_ROLE:])
+
+
+def remove_session(store: Store, role: str, digest: bytes) -> None:
+    """Remove a session, if it is stored."""
+    _change(store, role, lambda stored: [session for session in stored if session.digest != digest])
+
+
+def _change(store: Store, role: str, edit: Callable[[list[StoredSession]], list[StoredSession]]) -> None:
+    def write(transaction: Transaction) -> None:
+        body = transaction.document(_SESSIONS, role)
+        if sessions := edit(_decode(body) if body else []):
+            transaction.put_document(_SESSIONS, role, msgspec.msgpack.encode(sessions))
+        elif body:
+            transaction.delete_document(_SESSIONS, role)
+
+    store.write(write)
+
+
+def provide_form_key(store: Store) -> bytes:
+    """Return the key that encrypts what was typed into a form, between two pages. The first call makes it."""
+
+    def provide(transaction: Transaction) -> bytes:
+        if (key := transaction.document(_KEYS, "forms")) is None:
+            transaction.put_document(_KEYS, "forms", key := token_bytes(32))
+        return key
+
+    with store.read() as reader:
+        stored = reader.document(_KEYS, "forms")
+    return stored or store.write(provide)
