@@ -21,7 +21,7 @@ def test_every_page_says_that_a_suspended_app_is_so_and_when_its_data_is_erased(
     suspend(App(served))
     erased = served.clock.now + 7 * DAY
     page = visit("operator", "/now")
-    expect(page.locator("main")).to_contain_text(f"app: Suspended, erased {date(erased)}")
+    expect(page.locator("main")).to_contain_text(f"app: Suspended, to be erased {date(erased)}")
     expect(page.locator("main")).not_to_contain_text("should extend")
     assert findings(page) == []
     for path in ("/reservations", f"/nodes/{served.north.node_id}", "/people/1", "/farms/1"):
