@@ -60,7 +60,7 @@ class RemoteWorkload:
         is_deleted = self.status.status == "deleted"
         if state in ("deploy", "delete") and not is_deleted:
             return
-        if state in rules.SIGNING:
+        if int(state) in rules.SIGNING:
             reason = f"its reservation {self.app.status.summary}"
         elif state == "deploy":
             reason = "it is deleted"

@@ -6,7 +6,7 @@ from ... import rules
 from ...errors import NotFound
 from ...rules.status._entrances import Entrances, OpenPort, find_entrances
 from ..runtime._context import Context
-from ._sites import read_site_statuses
+from ._relatives import read_site_statuses
 from ._status import read_running_options
 
 

@@ -1,9 +1,14 @@
-"""Reads the store, the backed-up apps and the successor of a reservation (``docs/backups.md``)."""
+"""Reads the relatives of a reservation: its store, its backed-up apps, and those that took its data or its names."""
+
+from collections.abc import Iterator, Sequence
+
+from msgspec.structs import replace
 
 from ...bcdb import Filter, Reader
-from ...rules import Case, NextAction
+from ...rules import Case, NextAction, WorkloadStatus, site_statuses, statuses_of
 from ...rules.reservation._relatives import Relatives, get_store_host, is_store, may_be_replaced
-from ..claims._names import list_publishers
+from ...rules.status._sites import SiteStatus
+from ..claims._names import list_later_publishers, list_publishers
 from ..runtime._context import Context
 from ..runtime._successors import find_successor_id
 
@@ -52,3 +57,28 @@ def _list_backed_up_apps(context: Context, reader: Reader, store: Case) -> tuple
         if app and get_store_host(app) == host and not find_successor_id(context.documents, reader, app):
             apps.append(app)
     return tuple(apps)
+
+
+def read_site_statuses(context: Context, case: Case, statuses: Sequence[WorkloadStatus]) -> list[SiteStatus]:
+    """Return the status of each name, given that of the workloads."""
+    if not case.terms.sites:
+        return []
+    sites = site_statuses(case, statuses, context.availability_of({site.node_id for site in case.terms.sites}))
+    if case.state is not NextAction.deploy:
+        return sites
+    takers = dict(_iter_takers(context, case))
+    return [replace(site, taken_by=takers.get((site.name, site.node_id), 0)) for site in sites]
+
+
+def _iter_takers(context: Context, case: Case) -> Iterator[tuple[tuple[str, str], int]]:
+    """Yield each name and gateway with the reservations that were served there later, the latest last."""
+    with context.store.read() as reader:
+        for site in case.terms.sites:
+            key = site.name, site.node_id
+            for record in reader.get_each(list_later_publishers(reader, case.reservation.id, site)):
+                other = context.documents.readable(record)
+                if other is None or other.state is not NextAction.deploy:
+                    continue
+                served = site_statuses(other, statuses_of(other), {})
+                if any((each.name, each.node_id) == key and each.status == "ok" for each in served):
+                    yield key, other.reservation.id

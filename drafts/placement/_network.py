@@ -12,6 +12,7 @@ import base64
 import hashlib
 import secrets
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cache
 from ipaddress import IPv4Network, ip_address, ip_network
 from itertools import islice, product
@@ -166,11 +167,9 @@ def configuration_of(data: Data, public_key: str, node_of: NodeOf, private_key: 
     device = next((each for each in client_peers(data) if each.public_key == public_key), None)
     subnet = ip_network(device.iprange, strict=False) if device and device.iprange else None
     for resources in (to_dict(network)["network_resources"] for network in data.networks if subnet):
-        knows = (any(peer["public_key"] == public_key for peer in each["peers"]) for each in resources)
-        pairs = zip(resources, knows, strict=True)
-        members = _peers_in(
-            resources, [gateway_hosts(_look_up(node_of, each["node_id"])) if known else [] for each, known in pairs]
-        )
+        knowing = [each for each in resources if any(peer["public_key"] == public_key for peer in each["peers"])]
+        hosts = {node_id: gateway_hosts(node) for node_id, node in _find_nodes(knowing, node_of).items()}
+        members = _peers_in(resources, [hosts.get(each["node_id"], []) for each in resources])
         if isinstance(subnet, IPv4Network) and (hub := _hub_of(members)):
             computer = _Peer("", subnet, 0, public_key, private_key, has_ipv6=not hub.ipv4)
             return _configuration(computer, computer.peers([*members, computer], hub))
@@ -201,15 +200,18 @@ def _existing_peers(network: Mapping[str, Any], node_of: NodeOf) -> list[_Peer]:
     resources = network["network_resources"]
     called = {peer["public_key"] for each in resources for peer in each["peers"] if peer["endpoint"]}
     reached = [each["node_id"] for each in resources if each["wireguard_public_key"] in called]
-    return _peers_in(resources, _hosts_of([_look_up(node_of, each["node_id"]) for each in resources], reached))
+    nodes = _find_nodes(resources, node_of)
+    hosts = dict(zip(nodes, _hosts_of(list(nodes.values()), reached), strict=True))
+    return _peers_in(resources, [hosts.get(each["node_id"], []) for each in resources])
 
 
-def _look_up(node_of: NodeOf, node_id: str) -> NodeEntry:
-    """Return the entry of a node of an existing network. One that was removed has no address."""
-    try:
-        return node_of(node_id)
-    except NotFound:
-        return NodeEntry(node_id=node_id)
+def _find_nodes(resources: Sequence[Mapping[str, Any]], node_of: NodeOf) -> dict[str, NodeEntry]:
+    """Return the nodes of an existing network by id, without those that were removed from the directory."""
+    nodes = {}
+    for resource in resources:
+        with suppress(NotFound):
+            nodes[resource["node_id"]] = node_of(resource["node_id"])
+    return nodes
 
 
 def _peers_in(resources: Sequence[Mapping[str, Any]], hosts: Sequence[Sequence[str]]) -> list[_Peer]:

@@ -307,5 +307,5 @@ with open_store(sys.argv[1]) as store:
             shutil.copytree(tmp_path / "store", tmp_path / "copy")
             assert int(start(writer, tmp_path / "store").stdout.readline()) == readers
             assert reader.get(1).body == b"body"
-        assert count(store) == 41
+        assert store.write(register) == 42
     open_store(tmp_path / "store").close()  # its own locks are not in its way

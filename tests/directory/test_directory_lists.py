@@ -3,7 +3,10 @@
 import json
 
 import pytest
+from support.http_app import Server
 from support.world import GUEST, World, key_of
+
+from workloadmanager.server import Limits
 
 KEY = key_of("everybody").public_key
 CAIRO = {"city": "Cairo", "country": "EG"}
@@ -95,7 +98,7 @@ def test_a_page_ends_with_the_entry_with_which_it_is_full(ask, world):
     assert [listed(ask, "farms", {}, page_bytes=size) for size in (first, first + 1)] == [[1], [1, 2]]
 
 
-def test_a_page_has_at_most_a_thousand_users(new_world):
+def test_a_page_of_a_server_has_at_most_a_thousand_users_and_says_that_there_are_more(new_world):
     """Whatever limit is asked for."""
     schema = new_world.manager.registry.get("tfgrid.phonebook.user.1")
     stored = schema.encode(schema.new(id=100, name="member", pubkey=KEY))
@@ -105,4 +108,7 @@ def test_a_page_has_at_most_a_thousand_users(new_world):
             store.put_document("user", tid, stored)
 
     new_world.manager.store.write(fill)
-    assert len(new_world.call("users_list", caller=GUEST, limit=5000).users) == 1000
+    server = Server(new_world, limits=Limits(maximum_page=5000))
+    reply = server("POST", "/api/v2/calls/users_list", json={"limit": 5000}).json()
+    server.stop()
+    assert (len(reply["users"]), bool(reply["more"])) == (1000, True)

@@ -218,7 +218,7 @@ def test_an_unknown_signer_is_the_only_error_of_a_quorum(read):
 
 def test_json_means_what_the_call_reads(world, tmp_path):
     """Also its dates, which the server reads in its own way, by its own clock: files from before mean what they did."""
-    moments = {"expiration_provisioning": "01/02/2028", "expiration_reservation": "+400d"}
+    moments = {"expiration_provisioning": "31/01/2028", "expiration_reservation": "+400d"}
     data = world.every_kind(**moments)
     reservation = {"customer_tid": world.alice.tid, "data_reservation": data}
     (tmp_path / "order.json").write_text(json.dumps(reservation), encoding="utf-8")

@@ -10,10 +10,10 @@ from support.revisions import App
 from workloadmanager.key_files import KeyFile
 from workloadmanager.signing import unseal
 
-from .backups.apps import Vault
-from .browsers import add_key, browser, expect, fill, findings, join, open_page, press
-from .choir import COMPOSE, Choir
-from .order.steps import build, orders
+from ..backups.apps import Vault
+from ..browsers import add_key, browser, expect, fill, findings, join, open_page, press
+from ..choir import COMPOSE, Choir
+from ..order.steps import build, orders
 from .served import log_in_as, serve, served, visit
 
 __all__ = ["browser", "open_page", "served", "visit"]

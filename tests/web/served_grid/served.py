@@ -6,7 +6,7 @@ from support.world import World
 
 from workloadmanager.server import Gedis
 
-from .browsers import open_page
+from ..browsers import open_page
 
 __all__ = ["open_page"]
 SECRETS = {"operator": SECRET, "user:1": "alice-0123456789-abcdef", "user:5": "frank-0123456789-abcdef"}

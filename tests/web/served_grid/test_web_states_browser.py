@@ -8,9 +8,9 @@ from support.suspensions import suspend
 from workloadmanager.actors import expire_due
 from workloadmanager.common.words import date
 
-from .browsers import browser, expect, fill, findings, open_page, press
-from .choir import Choir
-from .order.steps import build
+from ..browsers import browser, expect, fill, findings, open_page, press
+from ..choir import Choir
+from ..order.steps import build
 from .served import served, visit
 
 __all__ = ["browser", "open_page", "served", "visit"]
