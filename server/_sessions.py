@@ -1,6 +1,6 @@
 """Keeps the sessions of people in the store, so that a restart logs nobody out.
 
-The store has only digests of tokens. Nodes log in again by themselves, so their sessions are not kept.
+Each role has one list, with only digests of its tokens. Nodes have none, as they log in again by themselves.
 """
 
 from collections.abc import Callable
@@ -10,10 +10,8 @@ from typing import NamedTuple
 import msgspec
 
 from ..bcdb import Store, Transaction
-from ..bcdb.tables._records import HOST_PREFIX
+from ..bcdb.tables._records import SERVER_KEYS, SESSIONS
 
-_SESSIONS = f"{HOST_PREFIX}session"  # a list for each role, the oldest first
-_KEYS = f"{HOST_PREFIX}server_key"
 _MAX_OF_ROLE = 16  # older ones last only until the next restart
 
 
@@ -33,7 +31,7 @@ _decode = msgspec.msgpack.Decoder(list[StoredSession]).decode
 def read_sessions(store: Store, now: int) -> list[StoredSession]:
     """Return the sessions that have not expired."""
     with store.read() as reader:
-        return [session for _, body in reader.documents(_SESSIONS) for session in _decode(body) if session.until > now]
+        return [session for _, body in reader.documents(SESSIONS) for session in _decode(body) if session.until > now]
 
 
 def add_session(store: Store, session: StoredSession, now: int) -> None:
@@ -48,11 +46,11 @@ def remove_session(store: Store, role: str, digest: bytes) -> None:
 
 def _change(store: Store, role: str, edit: Callable[[list[StoredSession]], list[StoredSession]]) -> None:
     def write(transaction: Transaction) -> None:
-        body = transaction.document(_SESSIONS, role)
+        body = transaction.document(SESSIONS, role)
         if sessions := edit(_decode(body) if body else []):
-            transaction.put_document(_SESSIONS, role, msgspec.msgpack.encode(sessions))
+            transaction.put_document(SESSIONS, role, msgspec.msgpack.encode(sessions))
         elif body:
-            transaction.delete_document(_SESSIONS, role)
+            transaction.delete_document(SESSIONS, role)
 
     store.write(write)
 
@@ -61,10 +59,10 @@ def provide_form_key(store: Store) -> bytes:
     """Return the key that encrypts what was typed into a form, between two pages. The first call makes it."""
 
     def provide(transaction: Transaction) -> bytes:
-        if (key := transaction.document(_KEYS, "forms")) is None:
-            transaction.put_document(_KEYS, "forms", key := token_bytes(32))
+        if (key := transaction.document(SERVER_KEYS, "forms")) is None:
+            transaction.put_document(SERVER_KEYS, "forms", key := token_bytes(32))
         return key
 
     with store.read() as reader:
-        stored = reader.document(_KEYS, "forms")
+        stored = reader.document(SERVER_KEYS, "forms")
     return stored or store.write(provide)

@@ -24,6 +24,10 @@ HOST_PREFIX = "workloadmanager:"
 MODEL_VERSIONS = f"{HOST_PREFIX}model_version"
 """The collection that has, for each collection of a package's objects, the version of their model."""
 
+SESSIONS = f"{HOST_PREFIX}session"
+SERVER_KEYS = f"{HOST_PREFIX}server_key"
+"""These two have the logins of people, and the key of forms. A store that has nothing else counts as empty."""
+
 DERIVED_COLLECTIONS = (
     "customer_borrower",
     "customer_free",

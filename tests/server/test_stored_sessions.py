@@ -1,13 +1,16 @@
 """A login lasts through a restart, unless its key or its secret was withdrawn."""
 
 import asyncio
+import io
 import json
 
+import httpx
 import pytest
 from support.http_app import SECRET, Server
 from support.world import key_of
 
 from workloadmanager.rules import login_bytes
+from workloadmanager.server import Gedis
 
 OTHER = "another-0123456789-abcdefgh"
 
@@ -71,3 +74,12 @@ def test_a_logout_counts_after_a_restart_and_at_another_server(new_world, restar
     first("DELETE", "/api/v2/session", headers={"authorization": f"Bearer {token}"})
     asyncio.run(second.state.access.end_closed_sessions())
     assert [role_of(server, token) for server in (first, second, restart())] == [None] * 3
+
+
+def test_a_new_store_takes_an_archive_although_its_server_has_run_and_the_operator_has_logged_in(new_world, start):
+    archive = io.BytesIO()
+    new_world.manager.store.export(archive)
+    archive.seek(0)
+    manager = start(http="127.0.0.1:0", gedis=Gedis(listen=(), secrets={"operator": SECRET}))
+    assert httpx.post(f"{manager.addresses[0]}/login", data={"secret": SECRET}, trust_env=False).cookies
+    assert manager.store.load(archive) > 0
