@@ -63,6 +63,7 @@ class Server:
         command = [sys.executable, "-P", "-m", "workloadmanager.cli", "serve", "--closed", "--listen", self._address]
         command += ["--store", str(self._folder / "bcdb")]
         variables = {name: value for name, value in os.environ.items() if not name.startswith("WORKLOADMANAGER_")}
+        variables["TMPDIR"] = str(self._folder)  # it is killed, and so cannot remove its temporary file
         log = self._folder / "log"
         with log.open("ab") as stderr:
             self._process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=stderr, env=variables)  # noqa: S603
