@@ -286,10 +286,12 @@ def test_a_page_offers_the_text_that_a_program_would_sign(grid, alice, open_page
     assert alice.plan_stop("choir").text.encode().hex() in page.response.text
 
 
-def test_the_forms_warn_before_they_take_the_visitors_of_another_app(grid, open_page):
+def test_the_forms_ask_and_warn_before_they_take_the_visitors_of_another_app(grid, open_page):
     write_the_name_of_another_app(grid)
     warning = "The visitors of band.gw.example leave"
     order = {"compose": "1", "customer": "alice", "name": "third", **paste_file(grid)}
-    assert warning in open_page("/order", order)
     web = grid.north.apps[2]["web"]["workload_id"]
-    assert warning in open_page("/reservations/2/change", {f"address-{web}-1": "band", f"port-{web}-1": "80"})
+    change = {f"address-{web}-1": "band", f"port-{web}-1": "80"}
+    for path, fields in (("/order", order), ("/reservations/2/change", change)):
+        assert "Take band.gw.example over" in open_page(path, fields)
+        assert warning in open_page(path, fields | {"take_over": "band.gw.example"})

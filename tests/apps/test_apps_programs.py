@@ -76,9 +76,9 @@ def test_a_login_that_its_node_does_not_answer_can_be_cancelled(choir, alice):
 
 
 def test_the_coroutine_of_the_manual_ends_its_thread_when_its_task_is_cancelled(choir, alice, repository):
-    names = {"asyncio": asyncio, "threading": threading}
+    names = {}
     page = (repository / "docs/apps.md").read_text(encoding="utf-8")
-    exec(re.search(r"(?s)```python\n(async def.*?)```", page)[1], names)  # noqa: S102 - our own page
+    exec(re.search(r"(?s)```python\n(import asyncio\n.*?)```", page)[1], names)  # noqa: S102 - our own page
     choir.switch_off(choir.north)
     plan = alice.plan_stop(2)
     outcomes = []
