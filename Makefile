@@ -1,11 +1,11 @@
 # Everything runs in .venv, against the built and installed package: what is tested is what ships.
-# Only Python 3.11 or newer, its venv module and make are needed.
+# Only Python 3.14 or newer, its venv module and make are needed.
 
 # The Python of .python-version, or else the first that is new enough; make PYTHON=/path/to/python uses another one.
-PYTHON ?= $(shell for name in python$$(cat .python-version) python3 python3.15 python3.13 python3.12 python3.11 python; do \
-	$$name -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$name && break; done)
+PYTHON ?= $(shell for name in python$$(cat .python-version) python3 python3.15 python; do \
+	$$name -c 'import sys; sys.exit(sys.version_info < (3, 14))' 2>/dev/null && echo $$name && break; done)
 # `lowest` and `newest` run with the two ends of what the package supports.
-OLDEST_PYTHON ?= python3.11
+OLDEST_PYTHON ?= python3.14
 NEWEST_PYTHON ?= python3.15
 VENV   := .venv
 BIN    := $(VENV)/bin
@@ -248,4 +248,4 @@ KERNEL_STORY := trials/machine/test_machine_kernel.py
 NEWEST_STORY := trials/machine/test_machine_newest.py
 
 $(BIN)/python:
-	$(or $(PYTHON),$(error Python 3.11 or newer was not found; name it: make PYTHON=/path/to/python)) -m venv $(VENV)
+	$(or $(PYTHON),$(error Python 3.14 or newer was not found; name it: make PYTHON=/path/to/python)) -m venv $(VENV)

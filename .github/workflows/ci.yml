@@ -31,7 +31,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.15"]  # the oldest and the newest that the package supports
+        python: ["3.15"]  # the stages run on the Python of .python-version
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:

@@ -6,7 +6,8 @@ import json
 import tarfile
 import weakref
 import zlib
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
+from compression import zstd
 from contextlib import contextmanager
 from pathlib import PurePosixPath
 from typing import IO, Final, Protocol
@@ -22,7 +23,7 @@ _LAYER_TYPE: Final = "application/vnd.oci.image.layer.v1.tar"
 _GZIP = b"\x1f\x8b"
 _ZSTD = b"\x28\xb5\x2f\xfd"
 _COMPRESSION_LEVEL = 3  # higher ones are slower than many lines, and save little
-_DAMAGE = (OSError, EOFError, ValueError, LookupError, TypeError, tarfile.TarError, zlib.error)
+_DAMAGE = (OSError, EOFError, ValueError, LookupError, TypeError, tarfile.TarError, zlib.error, zstd.ZstdError)
 
 
 class Layers(Protocol):
@@ -139,20 +140,10 @@ class _ArchivedLayers:
             raise KeyError(member)
         beginning = file.read(len(_ZSTD))
         file.seek(0)
+        read: Callable[[int], bytes]
         if beginning == _ZSTD:
-            yield from _decompress_zstd(file)
-            return
-        read = gzip.GzipFile(fileobj=file, mode="rb").read if beginning.startswith(_GZIP) else file.read
+            read = zstd.ZstdFile(file).read
+        else:
+            read = gzip.GzipFile(fileobj=file, mode="rb").read if beginning.startswith(_GZIP) else file.read
         while chunk := read(CHUNK):
             yield chunk
-
-
-def _decompress_zstd(file: IO[bytes]) -> Iterator[bytes]:
-    import zstandard  # few images need it
-
-    reader = zstandard.ZstdDecompressor().stream_reader(file, read_across_frames=True)
-    try:
-        while chunk := reader.read(CHUNK):
-            yield chunk
-    except zstandard.ZstdError as error:
-        raise ValueError(str(error)) from error

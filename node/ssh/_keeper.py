@@ -23,7 +23,6 @@ NOT_FROZEN = 125  # the exit status if the container cannot be paused
 GRACE_PERIOD = 3.0  # seconds from SIGHUP to SIGKILL
 
 _LIBC = ctypes.CDLL(None, use_errno=True)
-_CLONE_NEWUSER = 0x10000000
 _PR_SET_CHILD_SUBREAPER = 36
 _PIDFD_OPEN = 434  # a system call that some builds of Python lack
 _KILL_TIMEOUT = 10.0  # seconds
@@ -82,7 +81,7 @@ def _run(job: Job) -> int:
 
 def _as_customer(job: Job) -> Callable[[], None]:
     """Return a ``preexec_fn`` that makes the child root in a user namespace with the customer's UIDs."""
-    unshare = lambda: _check(_LIBC.unshare(_CLONE_NEWUSER))  # noqa: E731
+    unshare = lambda: os.unshare(os.CLONE_NEWUSER)  # noqa: E731
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, preexec_fn=unshare) as holder:  # noqa: S607
         for name in ("uid_map", "gid_map"):
             Path(f"/proc/{holder.pid}/{name}").write_text(job.users, "ascii")
@@ -91,7 +90,7 @@ def _as_customer(job: Job) -> Callable[[], None]:
     def enter() -> None:
         os.fchdir(job.folder)
         os.setgroups([])
-        _check(_LIBC.setns(namespace, _CLONE_NEWUSER))
+        os.setns(namespace, os.CLONE_NEWUSER)
         os.setgid(0)
         os.setuid(0)
 

@@ -10,7 +10,6 @@ from tempfile import mkdtemp
 from ..system._layout import LISTENER_UID
 from ..system._process import LIBC
 
-_CLONE_NEWNET = 0x40000000
 _PR_SET_PDEATHSIG = 1
 _PR_SET_NO_NEW_PRIVS = 38
 _LIMITS = {resource.RLIMIT_DATA: 2**30, resource.RLIMIT_NPROC: 256, resource.RLIMIT_CORE: 0}
@@ -22,7 +21,7 @@ def confine() -> None:
     for name, limit in _LIMITS.items():
         if not 0 <= resource.getrlimit(name)[1] < limit:
             resource.setrlimit(name, (limit, limit))
-    _check(LIBC.unshare(_CLONE_NEWNET))
+    os.unshare(os.CLONE_NEWNET)
     os.chdir(empty := mkdtemp(dir="/run"))
     Path(empty).rmdir()  # nobody can create anything in it now
     os.chroot(".")

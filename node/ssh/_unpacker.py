@@ -38,7 +38,6 @@ _SPARE_ROOM = 2**20  # bytes
 _MAX_NAMED = 10  # files
 _CLOCK_OF_FILES = 5  # CLOCK_REALTIME_COARSE
 _LIBC = ctypes.CDLL(None, use_errno=True)
-_CLONE_NEWUSER = 0x10000000
 _CHUNK = 2**16  # bytes
 
 
@@ -51,8 +50,7 @@ def _confine(process: Path, root: str, cgroups: list[str]) -> None:
     os.chdir(root)
     os.chroot(".")
     os.setgroups([])
-    if _LIBC.setns(users, _CLONE_NEWUSER):
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    os.setns(users, os.CLONE_NEWUSER)
     os.close(users)
     os.setgid(0)
     os.setuid(0)

@@ -6,7 +6,6 @@ several tests can run at once, a computer can lose its power, and nothing of it 
 
 from __future__ import annotations
 
-import ctypes
 import os
 import re
 import secrets
@@ -57,7 +56,6 @@ while True:
     found = b"\xc0\x0c\0\1\0\1\0\0\0\x3c\0\4" + socket.inet_aton(sys.argv[1]) if question[-3] == 1 else b""
     server.sendto(query[:2] + b"\x81\x80\0\1\0%c\0\0\0\0" % bool(found) + question + found, client)
 """
-_CLONE_NEWNET = 0x40000000
 
 
 class Missing(Exception):
@@ -194,8 +192,7 @@ class Computer:
 
 
 def _enter(namespace):
-    if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), _CLONE_NEWNET):  # os has it since Python 3.12
-        raise OSError(ctypes.get_errno(), "cannot enter a network namespace")
+    os.setns(namespace, os.CLONE_NEWNET)
 
 
 class Internet(Computer):
