@@ -113,7 +113,7 @@ def _exchange(connection: HTTPConnection, request: Request, headers: Mapping[str
     try:
         connection.request(request.get_method(), request.selector, headers=headers)
         return connection.getresponse()
-    except (ConnectionError, ssl.SSLEOFError):
+    except ConnectionError, ssl.SSLEOFError:
         if not is_kept:
             raise
     connection.close()

@@ -6,18 +6,14 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import date
 from functools import wraps
 from numbers import Number
-from typing import ParamSpec, TypeVar
 
 from ..errors import InputError
 
 Names = str | Sequence[str]
 """One value of a flag that can be repeated, or several."""
 
-Parameters = ParamSpec("Parameters")
-Result = TypeVar("Result")
 
-
-def converts_texts(method: Callable[Parameters, Result]) -> Callable[Parameters, Result]:
+def converts_texts[**Parameters, Result](method: Callable[Parameters, Result]) -> Callable[Parameters, Result]:
     """Let the keywords of a method that take a text also take a number, a date or a path."""
     keywords = {name for name, kind in inspect.get_annotations(method).items() if kind is str}
 

@@ -3,7 +3,7 @@
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from .. import drafts
 from ..errors import Conflict
@@ -12,11 +12,9 @@ from ._app import App
 from ._context import Context
 from ._events import Event, OnEvent
 
-Result = TypeVar("Result")
-
 
 @dataclass(kw_only=True, repr=False)
-class Plan(Generic[Result]):
+class Plan[Result]:
     """What an operation would do. Its guards have run, and nothing is signed before `apply`."""
 
     summary: str  # what it is about, in one line
@@ -68,7 +66,7 @@ class ConsentNeeded(Conflict):
         plan: that plan, to be shown. It cannot be applied.
     """
 
-    def __init__(self, plan: Plan[Result], objection: Conflict) -> None:
+    def __init__[Result](self, plan: Plan[Result], objection: Conflict) -> None:
         super().__init__(objection.message, next_step=objection.next_step)
         self.plan = plan
         for note in getattr(objection, "__notes__", ()):
@@ -80,7 +78,7 @@ class ConsentNeeded(Conflict):
         return {**vars(self), "plan": Plan(**shown)}
 
 
-def attach_steps(plan: Plan[Result], context: Context, steps: Callable[[Context], Result]) -> Plan[Result]:
+def attach_steps[Result](plan: Plan[Result], context: Context, steps: Callable[[Context], Result]) -> Plan[Result]:
     """Give a plan the steps that `Plan.apply` runs, and the warnings that came up while it was made.
 
     Raises:

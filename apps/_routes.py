@@ -1,7 +1,5 @@
 """Finds the SSH routes from this computer to the node of a workload."""
 
-from __future__ import annotations
-
 import re
 import socket
 from collections.abc import Callable, Iterable, Iterator

@@ -1,10 +1,7 @@
 """Runs the tools of a node over SSH, for what the server does not know: snapshots, restarts and written files."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
-from typing import TypeVar
 
 import msgspec
 
@@ -15,7 +12,6 @@ from ..models.manager import Manager
 from ..rules.reservation._files import MAX_INDEX_BYTES
 from ._routes import RemoteWorkload
 
-Answer = TypeVar("Answer")
 _MAX_ANSWER = 2 * MAX_INDEX_BYTES  # a survey lists all files of a folder
 _MAX_DIAGNOSTICS = 4096  # bytes
 
@@ -41,7 +37,7 @@ def run_tool(connection: client.SshConnection, request: ssh_protocol.Request, st
     return bytes(output)
 
 
-def ask_node(
+def ask_node[Answer](
     connection: client.SshConnection, request: ssh_protocol.Request, kind: type[Answer], stdin: Iterable[bytes] = ()
 ) -> Answer:
     """Run a tool that answers with JSON."""

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 from ..errors import Overloaded, Unavailable
 from ._store import Store
 from .tables._reader import Reader
-from .tables._records import T
 from .tables._transaction import Transaction
 
 _COLLECTION = "deadline_clock"
@@ -36,11 +35,11 @@ class StoredClock(msgspec.Struct, frozen=True, array_like=True):
         """The gap in seconds. If there is none and the clock was set back, that jump as a negative number."""
         return self.gap or -self.back
 
-    def at(self, now: int) -> "StoredClock":
+    def at(self, now: int) -> StoredClock:
         """Return the state if the clock shows ``now`` after a downtime of unknown length."""
         return self.after(now - self.time if self.time else 0)
 
-    def after(self, jump: int) -> "StoredClock":
+    def after(self, jump: int) -> StoredClock:
         """Return the state after the clock jumped by ``jump`` seconds.
 
         Deadlines never run ahead of the clock, because a backward jump may be a correction. A later forward jump of the
@@ -125,7 +124,7 @@ class Timekeeper:
             with suppress(Overloaded, Unavailable):
                 self._store.submit(lambda transaction: _write_unless_confirmed(transaction, known))
 
-    def confirm(self, answer: Callable[[int], T]) -> Future[T]:
+    def confirm[T](self, answer: Callable[[int], T]) -> Future[T]:
         """Accept the clock as correct, and clear the gaps. The future resolves to ``answer(sum of the gaps)``."""
         now, gap = self.look()
 

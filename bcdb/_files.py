@@ -47,7 +47,7 @@ def store_exists(path: str | Path) -> bool:
         Path(path, DATA_FILE).stat()
     except FileNotFoundError:
         return not (str(path) and is_folder(path))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         pass  # opening the store reports the error
     return True
 

@@ -1,7 +1,5 @@
 """The ordered tables on LMDB. Each table is a named database of one environment."""
 
-from __future__ import annotations
-
 import errno
 import os
 import time

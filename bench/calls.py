@@ -1,7 +1,5 @@
 """The benchmark of single calls, beside a plain service with the same functions (``peer/``) in the same process."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress

@@ -1,7 +1,5 @@
 """The benchmarks of a customer's commands at a server, beside earlier releases: ``ps``, ``up`` and an order."""
 
-from __future__ import annotations
-
 import os
 import resource
 import socket

@@ -1,7 +1,5 @@
 """The benchmark of a large store, beside a small one."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from functools import partial

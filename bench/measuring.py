@@ -1,15 +1,12 @@
 """Measures two sides by turns."""
 
-from __future__ import annotations
-
 import gc
 import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, TypeVar
+from typing import Any
 
-Figure = TypeVar("Figure")
 Side = Callable[[Any], object]
 """Runs one operation: a call of the product, or of its peer."""
 Make = Callable[[int], Any]
@@ -52,7 +49,9 @@ def by_turns(
     return found[1:]
 
 
-def take_turns(rounds: int, first: Callable[[], Figure], second: Callable[[], Figure]) -> list[tuple[Figure, Figure]]:
+def take_turns[Figure](
+    rounds: int, first: Callable[[], Figure], second: Callable[[], Figure]
+) -> list[tuple[Figure, Figure]]:
     """Take two measurements in each round, and alternate their order. An extra first round is a warm-up."""
     found = []
     for turn in range(rounds + 1):

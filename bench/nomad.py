@@ -1,7 +1,5 @@
 """The benchmark beside a Nomad server: both check, store and read over HTTP, with durable commits."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os
@@ -226,7 +224,7 @@ def _serve_nomad(program: str, folder: Path) -> Iterator[tuple[int, int]]:
             raise RuntimeError(f"Nomad has ended: {log.read_text()}")
         try:
             _send_requests(ports["http"], [Request("/v1/jobs")])
-        except (OSError, RuntimeError):
+        except OSError, RuntimeError:
             return False
         return True
 

@@ -1,7 +1,5 @@
 """The benchmark of a package: how a search of its objects grows, and how long a commit holds up a host on gevent."""
 
-from __future__ import annotations
-
 import json
 import random
 import subprocess

@@ -1,7 +1,5 @@
 """Puts results into the tables of ``docs/reference/performance.md``."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Sequence

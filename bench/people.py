@@ -1,7 +1,5 @@
 """Benchmarks of what people wait for: an order, and their own page in a large grid."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """Registers signed reservations on a store for some seconds, with 16 callers, and prints the rate per second."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The results of benchmarks, as rows of six tables. Each row has the median and the range of its rounds."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

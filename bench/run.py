@@ -9,8 +9,6 @@ The exit status is 1 if a benchmark fails, or a result misses its bar or its bud
 
 # ruff: noqa: E402 - the imports need the changed path
 
-from __future__ import annotations
-
 import argparse
 import os
 import platform
@@ -138,7 +136,7 @@ def _run_benchmark(name: str, rounds: int, stored: int) -> tuple[list[Row], bool
         with TemporaryDirectory(prefix="bench-") as folder:
             for row in measure(Path(folder), rounds, stored):
                 rows.append(row)  # noqa: PERF402 - the rows before a failure are kept
-    except (Missing, postgres_server.Missing):
+    except Missing, postgres_server.Missing:
         raise
     except Exception:  # noqa: BLE001 - the other benchmarks go on
         traceback.print_exc()

@@ -1,7 +1,5 @@
 """Benchmarks with separate processes: the server compared with Starlette, and several servers on PostgreSQL."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """The benchmark of starts: the import, a workload manager, and a command."""
 
-from __future__ import annotations
-
 import resource
 import subprocess
 import sys

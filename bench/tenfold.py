@@ -1,7 +1,5 @@
 """The benchmark of a farm, an app and a customer with ten times as many orders or revisions."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager

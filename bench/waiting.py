@@ -1,7 +1,5 @@
 """The benchmark of polls that wait: each node has a connection to a server in another process, and is logged in."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

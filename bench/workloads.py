@@ -1,7 +1,5 @@
 """The benchmark of a reservation, and of a customer's network, with ten times as many workloads."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Iterator

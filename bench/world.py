@@ -1,7 +1,5 @@
 """Users, nodes and orders for the benchmarks, the same for the product and its peer."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import random

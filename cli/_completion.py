@@ -14,7 +14,7 @@ import sys
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import redirect_stderr, suppress
 from itertools import chain
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias, get_args
+from typing import TYPE_CHECKING, Any, NamedTuple, get_args
 
 from ._command import PROGRAM, Group
 from ._files import read_logins
@@ -29,7 +29,7 @@ MAX_RESERVATIONS = 200  # how many reservations are offered, the newest first
 JOINS = re.compile(r"[:=]+")  # what bash splits off as separate words
 SPECIAL = re.compile(r"[^\w@%+,./:=-]")
 
-Items: TypeAlias = Iterable[tuple[str, str]]
+type Items = Iterable[tuple[str, str]]
 """Completions, each with a description that may be empty."""
 
 

@@ -21,7 +21,6 @@ from ._lazy import actors, address, bcdb, client, host, server, signing
 from ._settings import NOT_SETTABLE, read_settings
 from ._text import (
     Column,
-    Row,
     Style,
     csv_text,
     describe,
@@ -328,7 +327,7 @@ class Session(typer.Context):
         """Print the result: a sentence for people, and a document for programs."""
         self.result(document, printable(sentence))
 
-    def rows(
+    def rows[Row](
         self, document: object, rows: Sequence[Row], *, columns: Sequence[Column[Row]], empty: str, next_step: str = ""
     ) -> None:
         """Print a list as the result. People get a table, or a sentence and the next command if it is ``empty``."""
@@ -355,7 +354,7 @@ class Session(typer.Context):
                 names[tid] = self.manager.phonebook.get(tid).name
         return names[tid]
 
-    def _with_names(self, column: Column[Row], rows: Sequence[Row]) -> Column[Row]:
+    def _with_names[Row](self, column: Column[Row], rows: Sequence[Row]) -> Column[Row]:
         """Return a column with names instead of ids, as far as the manager tells them: one query for all rows."""
         names = dict[str, str]()
         with suppress(WorkloadManagerError):  # a server may hide them from strangers

@@ -17,7 +17,7 @@ from io import StringIO
 from itertools import zip_longest
 from operator import itemgetter
 from textwrap import wrap
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TextIO, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TextIO
 
 from ..common.text_files import csv_of
 from ..common.words import count, duration, moment
@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     from ..models.documents import FarmEntry, NodeEntry, Reservation, UserEntry, Workload
     from ..models.replies import HistoryEntry, StatusWorkload
 
-Row = TypeVar("Row")
 
 GAP = "  "
 MIN_COLUMN_WIDTH = 10
@@ -75,7 +74,7 @@ def is_journal() -> bool:
     """Return whether stdout is systemd's journal, where nobody can type. A terminal may have inherited the variable."""
     try:
         status = os.fstat(sys.stdout.fileno())
-    except (OSError, ValueError):  # stdout is no file
+    except OSError, ValueError:  # stdout is no file
         return False
     return os.environ.get("JOURNAL_STREAM") == f"{status.st_dev}:{status.st_ino}"
 
@@ -110,7 +109,7 @@ def error_lines(error: WorkloadManagerError) -> list[str]:
     return [printable(str(problem)) for problem in (error.errors if has_lines else (error,))]
 
 
-class Column(NamedTuple, Generic[Row]):
+class Column[Row](NamedTuple):
     """A column of a table."""
 
     title: str  # its heading
@@ -122,7 +121,7 @@ class Column(NamedTuple, Generic[Row]):
     shorten: Callable[[str], str] = str  # returns its text for a terminal
 
 
-def table(columns: Sequence[Column[Row]], rows: Sequence[Row], *, width: int | None = None) -> str:
+def table[Row](columns: Sequence[Column[Row]], rows: Sequence[Row], *, width: int | None = None) -> str:
     """Return a table: a heading, then a line for each object. Only a ``width``, that of a terminal, folds lines."""
     cells = [[column.title for column in columns]]
     cells += ([_format_cell(column, row, width) for column in columns] for row in rows)
@@ -148,7 +147,7 @@ def table(columns: Sequence[Column[Row]], rows: Sequence[Row], *, width: int | N
     return "\n".join((paint(Style.HEADING, lines[0]), *lines[1:]))
 
 
-def _format_cell(column: Column[Row], row: Row, width: int | None) -> str:
+def _format_cell[Row](column: Column[Row], row: Row, width: int | None) -> str:
     text = column.text(row)
     return printable(text if width is None else column.shorten(text))
 
@@ -159,7 +158,7 @@ def indented_rows(rows: Sequence[tuple[str, str, str]]) -> list[str]:
     return [f"{INDENT}{line}" for line in lines]
 
 
-def csv_text(columns: Sequence[Column[Row]], rows: Sequence[Row]) -> str:
+def csv_text[Row](columns: Sequence[Column[Row]], rows: Sequence[Row]) -> str:
     """Return a table as CSV. A cell that a spreadsheet would run as a formula gets a leading apostrophe."""
     cells = ([column.text(row) for column in columns] for row in rows)
     return csv_of([[column.title for column in columns], *cells], is_unicode=is_unicode(sys.stdout)).removesuffix("\n")

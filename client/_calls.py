@@ -5,7 +5,7 @@ import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from functools import cache
-from typing import Any, TypeAlias
+from typing import Any
 
 from ..actors import CALLS, CallActor, Schemas, call_of, larger_reply, schemas_of
 from ..actors.runtime._access import add_replies
@@ -43,7 +43,7 @@ _LISTS = {
 
 _UNKNOWN = re.compile("is (no|not an) argument of")  # as servers of each version say it
 
-ReadPage: TypeAlias = Callable[[Mapping[str, Any]], Awaitable[Any]]
+type ReadPage = Callable[[Mapping[str, Any]], Awaitable[Any]]
 """Makes a call once with the given arguments, and returns the reply."""
 
 
@@ -157,6 +157,6 @@ def _number(arguments: Mapping[str, Any], name: str) -> int:
     """Return an argument as a number, or 0 if it is missing or invalid. The server refuses invalid ones."""
     try:
         number = int(arguments.get(name) or 0)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return 0
     return 0 if number == NOT_SET else number

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 from concurrent import futures
 from contextlib import suppress
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import asyncssh
 import msgspec
@@ -20,8 +20,6 @@ from .. import rules, signing
 from ..common.event_loops import start_loop
 from ..errors import InputError, Overloaded, PermissionDenied, Unavailable, WorkloadManagerError
 from ._ssh_protocol import ALGORITHMS, MAX_REQUEST, Hop, Request, error_of, key_data
-
-T = TypeVar("T")
 
 LOOPBACK = "127.0.0.1"
 _LOGIN_TIMEOUT = 15.0  # seconds for each hop
@@ -135,7 +133,7 @@ class SshConnection:
                     remote_writer.close()
             except asyncssh.ChannelOpenError as error:
                 complain(self._reword(error.reason))
-            except (OSError, asyncssh.Error, asyncio.CancelledError):  # one side has gone
+            except OSError, asyncssh.Error, asyncio.CancelledError:  # one side has gone
                 pass
             finally:
                 writer.close()
@@ -163,10 +161,10 @@ class SshConnection:
         reason = self._connection.get_extra_info("reason")
         return Unavailable(f"the connection to the node of {self.label} has ended{f': {reason}' if reason else ''}")
 
-    def _call(self, work: Coroutine[Any, Any, T]) -> T:
+    def _call[T](self, work: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
 
-    def _wait_for(self, work: Coroutine[Any, Any, T]) -> T:
+    def _wait_for[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Do as `_call` does, for work that waits for the node."""
         future = asyncio.run_coroutine_threadsafe(work, self._loop)
         self._interrupt()

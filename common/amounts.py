@@ -7,12 +7,9 @@ from datetime import UTC, datetime
 from decimal import Decimal
 from fractions import Fraction
 from math import ceil
-from typing import TypeVar
 
 from ..errors import InputError, printable
 from .words import DAY, HOUR
-
-T = TypeVar("T")
 
 _GROUPS = re.compile(r"(?<=[0-9])[\s'\u2019_](?=[0-9]{3}(?![0-9]))")
 """Separators of thousands that cannot be mistaken for a decimal point."""
@@ -263,7 +260,7 @@ def _ambiguous(text: str, first: str, second: str) -> InputError:
     return InputError(f'"{printable(text)}" is ambiguous: write "{first}" or "{second}"')
 
 
-def address_in(text: str, kind: Callable[[str], T], wanted: str, *, path: str) -> T:
+def address_in[T](text: str, kind: Callable[[str], T], wanted: str, *, path: str) -> T:
     """Return an address as a type of `ipaddress`. ``wanted`` names it for the error, with an example."""
     try:
         return kind(text.strip())

@@ -1,12 +1,10 @@
 """The configuration of the service. Each option is declared once: for the command line, the file and its checks."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Annotated, Any, NamedTuple, TypeAlias, get_type_hints
+from typing import Annotated, Any, NamedTuple, get_type_hints
 
 from ..errors import Problem
 
@@ -19,7 +17,7 @@ FORMATS = ("text", "json")
 LEVELS = ("debug", "info", "warning", "error")
 """The levels, each of which can be the lowest that is logged."""
 
-Strings: TypeAlias = str | tuple[str, ...]
+Strings = str | tuple[str, ...]
 
 
 class Option(NamedTuple):

@@ -8,8 +8,6 @@ In a real thread, a loop could not use the actors' queues. The price is a tracer
 greenlets, once a server or a client exists.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import selectors

@@ -3,19 +3,14 @@
 Nothing here imports gevent unless the host has.
 """
 
-from __future__ import annotations
-
 import os
 import queue
 import sys
 import threading
 from collections.abc import Callable
 from importlib import import_module
-from typing import TypeVar
 
 from ..errors import Unavailable
-
-T = TypeVar("T")
 
 
 def is_patched(module: str = "threading") -> bool:
@@ -41,7 +36,7 @@ def check_patch() -> None:
     )
 
 
-def run_shielded(work: Callable[[], T], undo: Callable[[T], object] = lambda _: None) -> T:
+def run_shielded[T](work: Callable[[], T], undo: Callable[[T], object] = lambda _: None) -> T:
     """Run a function to its end, even if gevent times out or kills the caller. In that case, undo its result."""
     if not is_patched():
         return work()

@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 from ipaddress import ip_interface
 from itertools import islice
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -20,8 +20,6 @@ from ..rules import IMAGES, WorkloadKind, is_host_name, is_registry, node_key, p
 from ..rules.hosting._traffic import MAX_BANDWIDTH
 from ..rules.status._pools import MAX_POOL_APPS
 from ..schema import NOT_SET, shown
-
-T = TypeVar("T")
 
 MAX_NODE_ID_LENGTH = 255
 MAX_NAME_LENGTH = 40
@@ -52,7 +50,7 @@ def refuse(problems: Iterable[Problem]) -> None:
     InputError.raise_if_any(islice(problems, _MAX_PROBLEMS))
 
 
-def checked(value: object, kind: type[T], path: str) -> T:
+def checked[T](value: object, kind: type[T], path: str) -> T:
     """Return a lookup key. Raise `InputError` if it has another type or more than 64 bits."""
     is_huge = isinstance(value, int) and value.bit_length() > 64
     if not isinstance(value, kind) or isinstance(value, bool) or is_huge:

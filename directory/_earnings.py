@@ -42,9 +42,7 @@ class Earnings(NamedTuple):
     held: Sequence[str] = ()  # for customers' balances
 
     @classmethod
-    def read(
-        cls, calls: CallMethods, farm_id: int, *, with_payments: bool, since: int = 0, until: int = 0
-    ) -> "Earnings":
+    def read(cls, calls: CallMethods, farm_id: int, *, with_payments: bool, since: int = 0, until: int = 0) -> Earnings:
         """Read the months, and the payments if they are wanted. A time of 0 leaves the period open at that end."""
         few = 0 if with_payments else 1  # a cursor leaves out the deposits
         page = calls.farms_earnings(farm_id=farm_id, since=since, until=until, cursor=few, limit=few)

@@ -3,7 +3,7 @@
 import builtins
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 
@@ -16,11 +16,8 @@ from ..schema import NOT_SET, Registry, brief, schema_of, shown
 from ._checks import checked, plain_spaces, same_name
 from ._names import check_name, holder_of, resolve_name, skeleton_indexes
 
-E = TypeVar("E")
-T = TypeVar("T")
 
-
-class SideCollection(Generic[T]):
+class SideCollection[T]:
     """Extra data of users, farms or nodes that their models have no fields for. A missing document has the default."""
 
     def __init__(self, collection: str, default: T) -> None:
@@ -77,7 +74,7 @@ def summaries_of(found: Mapping[Key, bytes]) -> dict[Key, EntrySummary]:
 
 
 @dataclass
-class Entries(Generic[E]):
+class Entries[E]:
     """The documents of a collection, as objects of a model."""
 
     store: Store
@@ -214,7 +211,7 @@ _UNSET: Mapping[str, object] = {"I": NOT_SET, "iprange": "::/128", "ipaddr": "0.
 """The values for "not set" in the schema language, by type."""
 
 
-def without_unset_values(value: T, kind: str = "") -> T:
+def without_unset_values[T](value: T, kind: str = "") -> T:
     """Return an object or a list with 0 for unset numbers, and with empty strings for unset addresses.
 
     Nodes do not know the values for "not set": they would wait for a version of their public interface above

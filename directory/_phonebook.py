@@ -6,7 +6,6 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from json import loads
-from typing import TypeAlias
 
 import msgspec
 
@@ -22,7 +21,7 @@ from ._entries import Entries, SideCollection, summaries_of
 from ._names import check_name
 from ._preferences import follow_email
 
-UserChange: TypeAlias = Callable[[Transaction, UserEntry], UserEntry]
+type UserChange = Callable[[Transaction, UserEntry], UserEntry]
 """Changes the entry of an existing user, and returns it."""
 
 _FIELDS = ("name", "email", "pubkey", "ipaddr", "description")  # those that users set

@@ -37,7 +37,7 @@ class Preferences(msgspec.Struct, frozen=True, array_like=True):
     asked: int = 0  # when that link was sent, in Unix time; 0 for not yet
     entered: str = ""  # the email address in the phonebook, if the operator entered it
 
-    def at(self, address: str, *, agreed: bool) -> "Preferences":
+    def at(self, address: str, *, agreed: bool) -> Preferences:
         """Return a copy for another address. Unless that has ``agreed``, it gets a new confirmation token."""
         return replace(self, address=address, confirmed=agreed, token="" if agreed else secrets.token_hex(16), asked=0)
 

@@ -6,8 +6,6 @@ The workload manager has a Pykka actor for each call: a message is a mapping of 
 a schema object. Another actor only needs a reference to it.
 """
 
-from __future__ import annotations
-
 import time
 from typing import Any, NamedTuple
 

@@ -3,8 +3,6 @@
 python examples/asyncio_host.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 

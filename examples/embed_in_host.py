@@ -7,8 +7,6 @@ If your program has these elsewhere, such as in a database, pass two objects wit
 nothing else about users, farms and nodes.
 """
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 

@@ -7,8 +7,6 @@ The keys are derived from words in this file, so they are not secret. Use them f
 user and node creates a key with `signing.Key.generate()` and keeps it secret.
 """
 
-from __future__ import annotations
-
 import hashlib
 import shlex
 from collections.abc import Iterator

@@ -8,8 +8,6 @@ The key identifies the node. The key file is created if it is missing; without o
 journal, the node continues after a restart where it stopped.
 """
 
-from __future__ import annotations
-
 import argparse
 import signal
 import threading

@@ -6,8 +6,6 @@ This farmer gives small volumes away. At a farm with prices, the signature confi
 first.
 """
 
-from __future__ import annotations
-
 import pykka
 from example_grid import CUSTOMER, FARMERS, NODES, Person, fill
 

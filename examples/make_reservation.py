@@ -8,8 +8,6 @@ of a small cluster; the second gets a zdb, and the cluster's worker. Secrets are
 so nobody else can read them in the reservation.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import secrets

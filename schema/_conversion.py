@@ -3,8 +3,6 @@
 The messages of validation errors reach clients of the released calls, which may match them: keep their wording.
 """
 
-from __future__ import annotations
-
 import difflib
 import math
 import re
@@ -13,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from functools import cache
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, NamedTuple
 
 import msgspec
 from msgspec import UNSET
@@ -31,7 +29,7 @@ _MIN_WORD_LENGTH = 3
 _WORDS = r"[a-z0-9]+"
 _CLAUSE = "[,;:]"
 
-Value: TypeAlias = Any
+type Value = Any
 """The value of a property, an object of a schema, or JSON data. Its type is only known at run time."""
 
 

@@ -331,7 +331,7 @@ def _make(title: str, names: list[str]) -> type[Enumeration]:
         raise Refusal("an (E) has a value twice; upper and lower case count as the same")
     try:
         made = cast(Any, Enumeration)(title, {name: number for number, name in enumerate(names)})
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         made = ()
     if len(made) < len(names):
         raise Refusal("an (E) has a value that Python reserves: 'mro', or a name that begins with _")

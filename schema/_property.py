@@ -52,7 +52,7 @@ def _split(text: str) -> list[str]:
     if inner.startswith("[") and inner.endswith("]"):
         try:
             return [item if isinstance(item, str) else json.dumps(item) for item in json.loads(inner)]
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             inner = inner[1:-1]
     items = []
     position = 0

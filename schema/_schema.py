@@ -1,13 +1,11 @@
 """A schema: its properties, the type of its objects, and conversions between objects, values and bytes."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import msgpack  # type: ignore[import-untyped]  # the library carries no types
 import msgspec
@@ -22,8 +20,6 @@ _ENCODER = msgspec.msgpack.Encoder()
 _JSON = json.JSONEncoder(ensure_ascii=False, allow_nan=False)
 _DUMP_ERRORS = (msgspec.MsgspecError, TypeError, ValueError, OverflowError, AttributeError, RecursionError, OSError)
 """The errors of dumping an object that became invalid because it was changed in place."""
-
-_Dump = TypeVar("_Dump", dict[str, Any], str, bytes)
 
 
 @dataclass(kw_only=True, eq=False, repr=False)
@@ -233,7 +229,7 @@ class Schema:
         """
         return self._dumped(obj, self.show_object)
 
-    def _dumped(self, obj: Value, dump: Callable[[Value], _Dump]) -> _Dump:
+    def _dumped[Dump: (dict[str, Any], str, bytes)](self, obj: Value, dump: Callable[[Value], Dump]) -> Dump:
         if type(obj) is not self.type:
             obj = self.convert(obj)
         try:

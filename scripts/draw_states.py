@@ -6,8 +6,6 @@ Run it after a change of the table::
     python scripts/draw_states.py --check    # exits with 1 if the page is not up to date
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from pathlib import Path

@@ -5,20 +5,18 @@ Run it with the installed package: ``python scripts/write_commands.py``. With ``
 if the page is not up to date.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 from workloadmanager.cli._app import application
 from workloadmanager.cli._command import SHARED
 from workloadmanager.cli.commands._index import NOUNS, ROLES
 
-Command: TypeAlias = Any
-Parameter: TypeAlias = Any
+type Command = Any
+type Parameter = Any
 """The types of typer, which have no public names."""
 
 PAGE = Path(__file__).parent.parent / "docs" / "reference" / "commands.md"

@@ -5,8 +5,6 @@ Run it with the installed package: ``python scripts/write_reference.py``. With `
 if a page is not up to date.
 """
 
-from __future__ import annotations
-
 import ast
 import importlib
 import inspect

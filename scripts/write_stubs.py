@@ -7,8 +7,6 @@ They are generated so that no field stands twice. The handle hides its ``__getat
 accept every typo. The price is that they do not know the calls of other packages.
 """
 
-from __future__ import annotations
-
 import inspect
 import subprocess
 import sys

@@ -199,7 +199,7 @@ class Access:
         argument = "node_id" if kind == Role.node else "tid"
         try:
             return read_role(f"{kind}:{id_of(self._context, argument, owner)}")
-        except (InputError, NotFound):  # strangers do not learn which names exist
+        except InputError, NotFound:  # strangers do not learn which names exist
             return caller
 
     def _keys(self, caller: Caller) -> tuple[bytes, ...]:

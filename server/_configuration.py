@@ -1,7 +1,5 @@
 """Reads and validates the configuration file and the secrets file of the service."""
 
-from __future__ import annotations
-
 import os
 import re
 import secrets
@@ -12,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, fields, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from ..address import Address
@@ -29,8 +27,6 @@ from ._apprise import send
 from ._certificate import Certificate
 from ._listen import listen_tcp
 from ._options import Gedis, Http, Limits, read_options
-
-T = TypeVar("T")
 
 _OPERATOR_KEYS = "operator_keys"
 _NOTIFY = "notify"
@@ -109,7 +105,7 @@ class Checked(NamedTuple):
     http: Http  # the options for HTTP
 
 
-def _collect(
+def _collect[T](
     configuration: Configuration, problems: list[Problem], path: str, read: Callable[..., T], *arguments: object
 ) -> T | None:
     """Call ``read``. If it raises, add its errors to ``problems`` and return None. ``{}`` in ``path`` is theirs."""

@@ -145,7 +145,7 @@ def dashboard_routes(site: Site) -> list[BaseRoute]:
     ]
 
 
-def _farmers_routes(pages: "_Pages") -> list[Route]:
+def _farmers_routes(pages: _Pages) -> list[Route]:
     """Return the routes of the pages on which farmers manage their farms and nodes."""
     return [
         pages.route("/offer", "offer", offer_page, post=True),

@@ -60,7 +60,7 @@ class Reserved(NamedTuple):
     resources: Resources = NOTHING
     containers: int = 0
 
-    def plus(self, other: "Reserved", times: int = 1) -> "Reserved":
+    def plus(self, other: Reserved, times: int = 1) -> Reserved:
         """Return the sum."""
         return Reserved(self.resources.plus(other.resources, times), self.containers + other.containers * times)
 

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, Protocol, TypeVar, cast
+from typing import Any, Protocol, cast
 
 from msgspec.structs import replace
 
@@ -23,9 +23,6 @@ NAMED = frozenset({"node_id", "farm_id", "tid", "customer_tid"})
 """The arguments that hold the id of a user, a farm or a node."""
 
 _NUMBER = re.compile(r"-?[0-9]{1,18}")
-
-K = TypeVar("K")
-T = TypeVar("T")
 
 
 class Phonebook(Protocol):
@@ -252,7 +249,7 @@ def _key_bytes(text: str) -> bytes:
         return b""
 
 
-def _found(get: Callable[[K], T], keys: Iterable[K]) -> dict[K, T]:
+def _found[K, T](get: Callable[[K], T], keys: Iterable[K]) -> dict[K, T]:
     entries = {}
     for key in keys:
         with suppress(NotFound):

@@ -197,7 +197,7 @@ class Documents:
         """Return the terms of a reservation, without decoding its data; empty ones if it is damaged."""
         try:
             return _decode(record.body).terms
-        except (msgspec.MsgspecError, UnicodeDecodeError):
+        except msgspec.MsgspecError, UnicodeDecodeError:
             return Terms()
 
     def all_run(self, record: Record) -> bool:
@@ -210,7 +210,7 @@ class Documents:
         try:
             body = _decode(record.body)
             results = _decode_part(body.reservation).results
-        except (msgspec.MsgspecError, UnicodeDecodeError):
+        except msgspec.MsgspecError, UnicodeDecodeError:
             return False
         terms = body.terms
         is_quiet = not (

@@ -21,7 +21,7 @@ def call_method(name: str, actor_class: type[pykka.ThreadingActor]) -> Callable[
         call = getattr(actor_class, call_of(actor_class).name)
         try:
             signature = inspect.signature(call, eval_str=True)
-        except (NameError, AttributeError, TypeError, SyntaxError):  # as for a type that only type checkers import
+        except NameError, AttributeError, TypeError, SyntaxError:  # as for a type that only type checkers import
             signature = inspect.signature(call)
     keywords = (each.name for each in signature.parameters.values() if each.kind is each.KEYWORD_ONLY)
     example = next(keywords, "argument")

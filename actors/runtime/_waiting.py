@@ -45,7 +45,7 @@ def seconds_to_wait(call: str, message: object) -> float:
     arguments = message.arguments if isinstance(message, Request) else message
     try:
         seconds = float(arguments.get("wait") or 0) if isinstance(arguments, Mapping) else 0.0
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         return 0.0  # the call refuses it
     return seconds if 0 < seconds <= MAX_WAIT else 0.0
 

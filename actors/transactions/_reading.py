@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import Self, TypeVar
+from typing import Self
 
 from ...bcdb import Reader, Transaction
 from ...errors import InputError, Overloaded, Problem, Unavailable
@@ -15,8 +15,6 @@ from ..runtime._access import Request
 from ..runtime._context import Context
 from ..runtime._tasks import Tasks
 from ._changes import expire, expire_due
-
-T = TypeVar("T")
 
 
 def check_numbers(**arguments: int) -> None:
@@ -65,7 +63,7 @@ class Page:
         self._number += number
         self._taken += size
 
-    def filled_from(self, entries: Iterator[T]) -> Iterator[T]:
+    def filled_from[T](self, entries: Iterator[T]) -> Iterator[T]:
         """Yield entries until the page is full. The caller must call `take` for each entry that it uses."""
         for entry in entries:
             if not self.has_room():
@@ -97,7 +95,7 @@ def reading(context: Context, *, sums: bool = False, ledger: bool = False) -> It
             add_new(context)
         while ledger and _needs_backfill(context):
             context.store.write(partial(backfill_batch, context))
-    except (Overloaded, Unavailable):
+    except Overloaded, Unavailable:
         if not (context.store.drafts or context.store.is_sealed):
             raise
         with context.store.draft() as draft:  # the store refuses changes, as with a full disk or for a look

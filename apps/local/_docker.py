@@ -12,14 +12,12 @@ from contextlib import contextmanager, suppress
 from functools import cached_property
 from pathlib import Path
 from tempfile import TemporaryFile
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
 from ...errors import Conflict, Unavailable, printable
 from ._tar_streams import iter_members, require_end
-
-Answer = TypeVar("Answer")
 
 _PROGRAMS = ("docker", "podman")
 _TIMEOUT = 120  # seconds for a command that moves no data
@@ -238,7 +236,7 @@ class Engine:
             raise error
         return mount.source
 
-    def _read(self, kind: type[Answer], *arguments: str) -> Answer:
+    def _read[Answer](self, kind: type[Answer], *arguments: str) -> Answer:
         try:
             return msgspec.json.decode(self._ask(*arguments), type=kind)
         except ValueError as error:

@@ -1,7 +1,5 @@
 """Reads the logins at image registries that podman and docker have stored."""
 
-from __future__ import annotations
-
 import base64
 import os
 import re
@@ -77,7 +75,7 @@ def _read_auth_file(path: Path) -> _AuthFile:
     """Return the content of a file with logins. One that is missing or damaged has none."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=_AuthFile)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return _AuthFile()
 
 

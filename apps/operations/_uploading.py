@@ -1,7 +1,5 @@
 """Uploads built images and large folders. The node of an app takes them only once it has the signed order."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from time import monotonic
 

@@ -6,7 +6,7 @@ are those of all documents.
 
 import hashlib
 import ipaddress
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 from msgspec.structs import replace
@@ -17,7 +17,7 @@ from ...schema._structs import set_origin
 from ..tables._reader import Reader
 from ..tables._records import HOST_PREFIX, MODEL_VERSIONS, Document, Key
 
-Object: TypeAlias = Any
+type Object = Any
 """An object of a schema. Its type is only known at run time."""
 
 _MAX_NAME_BYTES = 64

@@ -1,6 +1,6 @@
 """Compares what stored data means under two versions of a model (``docs/reference/schema.md``, "Changing a model")."""
 
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -11,9 +11,9 @@ from ...schema._property import read_property
 from ..tables._records import Key
 from ._layout import Layout, is_unset
 
-Expressions: TypeAlias = dict[str, dict[str, str]]
+type Expressions = dict[str, dict[str, str]]
 """For the url of each schema, the expression of each field, such as ``"new,paid" (E)``."""
-_Fields: TypeAlias = dict[str, dict[str, Property]]
+type _Fields = dict[str, dict[str, Property]]
 _EMPTY: tuple[object, ...] = (None, "", [], {})  # how people see a value that is not set
 
 
@@ -159,5 +159,5 @@ def _show_value(field: Property, value: object) -> object:
     """Return a stored value as people read it, or `UNSET` if the type of the field has no such value."""
     try:
         return field.kind.shows(value)
-    except (TypeError, ValueError, OverflowError, OSError):
+    except TypeError, ValueError, OverflowError, OSError:
         return msgspec.UNSET

@@ -132,7 +132,7 @@ def migrating_models(
         raise Conflict(_IN_USE.format(" and ".join(changed)))
     try:
         migrations = store.write(partial(_migrate, due)) if due and is_allowed else []
-    except (Overloaded, Unavailable):
+    except Overloaded, Unavailable:
         if changed:
             raise
         migrations = []  # an unchanged model can be read, even if the store refuses changes

@@ -12,7 +12,7 @@ from ...schema._structs import read_origin, set_origin
 from .._restored import read_restored_id
 from .._store import Store
 from ..tables._reader import Reader
-from ..tables._records import MAXIMUM_NUMBER, Document, Key, T, check_range
+from ..tables._records import MAXIMUM_NUMBER, Document, Key, check_range
 from ..tables._transaction import Transaction
 from ..tables._writer import Change
 from ._layout import Layout, Object, encode_value, is_unset, normalize_value
@@ -196,11 +196,11 @@ class Model:
         """Delete the object with an id. The future has that object once this is durable, or fails with `NotFound`."""
         return self._submit(lambda transaction: self.within(transaction).delete(object_id))
 
-    def within(self, transaction: Transaction) -> "ModelTransaction":
+    def within(self, transaction: Transaction) -> ModelTransaction:
         """Return the same objects inside a change of `Store.submit`, whose writes are stored together or not at all."""
         return ModelTransaction(self._objects, transaction)
 
-    def _submit(self, change: Change[T]) -> Future[T]:
+    def _submit[T](self, change: Change[T]) -> Future[T]:
         if self._store.is_inside_change():
             raise Internal("inside a change, save and delete through model.within(transaction)")
         return self._store.submit(change)

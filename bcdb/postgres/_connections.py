@@ -14,7 +14,6 @@ from psycopg_pool import ConnectionPool
 
 from ...common.greenlets import halt_if_forked, run_shielded
 from ...errors import InputError, Unavailable
-from ..tables._records import T
 
 Row = tuple[Any, ...]
 Parameters = Sequence[Any] | Mapping[str, Any]
@@ -126,7 +125,7 @@ class Connection(psycopg.Connection[Row]):
         """Wait for the server, with a timeout. All methods of psycopg call this."""
         return super().wait(self._with_timeout(gen), *arguments, **options)
 
-    def _with_timeout(self, answering: Generator[Any, Any, T]) -> Generator[Any, Any, T]:
+    def _with_timeout[T](self, answering: Generator[Any, Any, T]) -> Generator[Any, Any, T]:
         """Wrap a generator of psycopg that waits for an answer, and close the connection after the timeout."""
         timeout = self.timeout or QUERY_TIMEOUT
         end = time.monotonic() + timeout
@@ -182,13 +181,13 @@ class Connections:
             connection.close()
             raise psycopg.OperationalError("another server has taken over from this one")
 
-    def run(self, query: Callable[[Connection], T], *, waits: bool = True) -> T:
+    def run[T](self, query: Callable[[Connection], T], *, waits: bool = True) -> T:
         """Run a query, as `take` does, and return its answer."""
         connection, answer = self.take(query, waits=waits)
         self.release(connection)
         return answer
 
-    def take(self, query: Callable[[Connection], T], *, waits: bool = True) -> tuple[Connection, T]:
+    def take[T](self, query: Callable[[Connection], T], *, waits: bool = True) -> tuple[Connection, T]:
         """Check out a connection for a reader, and return it with the result of a first query, which must be quick.
 
         A broken connection is replaced, and the query repeated, so callers do not notice when a server is lost. Raises

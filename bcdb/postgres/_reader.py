@@ -1,7 +1,5 @@
 """Reading from PostgreSQL: its tables as a `View`, and SQL queries for searches of reservations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Any

@@ -1,7 +1,5 @@
 """The PostgreSQL backend of `Store`, and the check of its durability settings."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Writes to the tables of a database, and commits each change exactly once, even if the connection fails."""
 
-from __future__ import annotations
-
 import logging
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -200,7 +198,9 @@ class PostgresTransaction(PostgresReader, TablesTransaction):
     def _store(self, record: Record, before: dict[bytes, bytes], after: dict[bytes, bytes]) -> None:
         self.store(record, moves=any(row.startswith(keys.BY_STATE) for row in after.keys() - before.keys()))
         if not before:
-            self._view.known[LATEST] = keys.PAIR.pack(*map(max, self._latest(), (record.id, record.epoch)))
+            self._view.known[LATEST] = keys.PAIR.pack(
+                *map(max, self._latest(), (record.id, record.epoch), strict=False)
+            )
             self._view.known[HISTORY, keys.ID.pack(record.id)] = None
 
     def _refuse_disorder(self, record: Record) -> None:

@@ -118,7 +118,7 @@ def _indexed(table: str, key: bytes, stored: bytes) -> Indexed:
             return Indexed(own, what, document, keys.document_rows(collection, own, document))
         record = decode(Record, stored, what)
         return Indexed(own, what, record, keys.reservation_rows(record))
-    except (Internal, InputError):
+    except Internal, InputError:
         return Indexed(own, what, None, {}, _describe_damage(Document if collection else Record, stored, what))
 
 

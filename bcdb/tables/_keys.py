@@ -11,7 +11,7 @@ from hashlib import blake2b
 from struct import Struct
 
 from ...errors import InputError, Internal
-from ._records import MAXIMUM_NUMBER, Document, Key, Record, T, as_bytes, check_range, is_integer, refuse_type
+from ._records import MAXIMUM_NUMBER, Document, Key, Record, as_bytes, check_range, is_integer, refuse_type
 
 ID = Struct(">Q")
 PAIR = Struct(">QQ")
@@ -42,7 +42,7 @@ class DamagedKeyError(Internal):
     """A key cannot be read: the bytes of its table are damaged."""
 
 
-def _reads_key(read: Callable[[bytes], T]) -> Callable[[bytes], T]:
+def _reads_key[T](read: Callable[[bytes], T]) -> Callable[[bytes], T]:
     """Decorate a function that reads a key, to raise `DamagedKeyError` for invalid bytes."""
 
     def checked_read(key: bytes) -> T:

@@ -7,10 +7,10 @@ from typing import Any
 import msgspec
 
 from ...errors import InputError, Internal
-from ._records import Document, Key, Record, SignatureUse, T, decode, encode, encode_readable
+from ._records import Document, Key, Record, SignatureUse, decode, encode, encode_readable
 
 
-def mend(kind: type[T], stored: bytes) -> T | None:
+def mend[T](kind: type[T], stored: bytes) -> T | None:
     """Return what a row was meant to hold; None if it is sound, or has other damage than a wrong type."""
     with suppress(Internal):
         decode(kind, stored, "the row")
@@ -19,7 +19,7 @@ def mend(kind: type[T], stored: bytes) -> T | None:
         fields = msgspec.msgpack.decode(stored, type=list)
         mended: T = _CONVERTERS[kind](*fields)
         encode_readable(kind, mended, "the row")
-    except (InputError, msgspec.MsgspecError, OverflowError, RecursionError, TypeError, ValueError):
+    except InputError, msgspec.MsgspecError, OverflowError, RecursionError, TypeError, ValueError:
         return None
     return mended
 

@@ -9,7 +9,7 @@ from ...errors import InputError, Internal
 from . import _keys as keys
 from ._mailbox import Mailbox
 from ._recent import Appended, Changed, appended_since, changed_since
-from ._records import EVERYTHING, MAXIMUM_NUMBER, Document, Filter, Key, Record, SignatureUse, T, decode
+from ._records import EVERYTHING, MAXIMUM_NUMBER, Document, Filter, Key, Record, SignatureUse, decode
 from ._view import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View
 
 _log = logging.getLogger(__name__)
@@ -306,7 +306,7 @@ def records(rows: Iterable[tuple[bytes, bytes | None]]) -> Iterator[Record]:
             yield record
 
 
-def _readable(kind: type[T], stored: bytes, what: str, key: Key) -> T | None:
+def _readable[T](kind: type[T], stored: bytes, what: str, key: Key) -> T | None:
     """Decode a document. Return None if it is damaged, so that one document never breaks a list."""
     try:
         return decode(kind, stored, what)

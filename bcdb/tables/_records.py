@@ -4,13 +4,11 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from time import monotonic
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import msgspec
 
 from ...errors import InputError, Internal
-
-T = TypeVar("T")
 
 Key = int | str
 """The key of a document in a collection: an integer from 0 to 2^63-1, or a string of 1 to 255 UTF-8 bytes."""
@@ -233,7 +231,7 @@ _decoders: dict[type, msgspec.msgpack.Decoder[Any]] = {
 }
 
 
-def decode(kind: type[T], stored: bytes, what: str) -> T:
+def decode[T](kind: type[T], stored: bytes, what: str) -> T:
     """Decode what `encode` returned. Damaged bytes are an `Internal` error; its message names them as ``what``."""
     try:
         decoded: T = _decoders[kind].decode(stored)
@@ -243,7 +241,7 @@ def decode(kind: type[T], stored: bytes, what: str) -> T:
     return decoded
 
 
-def encode_readable(kind: type[T], value: T, what: str) -> bytes:
+def encode_readable[T](kind: type[T], value: T, what: str) -> bytes:
     """Encode a value. Raise `InputError` unless `decode` can read the result."""
     try:
         stored = encode(value)
@@ -300,7 +298,7 @@ def check_record(record: Record) -> None:
         raise InputError("the reservation has a node id twice")
 
 
-def counted(items: Iterable[T], progress: Progress | None, total: int = 0) -> Iterator[T]:
+def counted[T](items: Iterable[T], progress: Progress | None, total: int = 0) -> Iterator[T]:
     """Yield items, and report the progress regularly and at the end."""
     done = 0
     for done, item in enumerate(items, 1):

@@ -13,16 +13,16 @@ from contextlib import suppress
 from itertools import islice
 from threading import Event, Lock, Thread, current_thread, main_thread
 from time import monotonic, perf_counter
-from typing import Any, Generic
+from typing import Any
 from weakref import WeakSet
 
 from ...common.greenlets import halt_if_forked
 from ...errors import Overloaded, Unavailable
-from ._records import Expected, T, WriterFigures
+from ._records import Expected, WriterFigures
 from ._transaction import Transaction
 from ._view import CLOSED
 
-Change = Callable[[Transaction], T]
+type Change[T] = Callable[[Transaction], T]
 """A function that reads and writes in a transaction. It has no other effects, so it can run again."""
 
 Listener = Callable[[Sequence[tuple[int, bytes]]], object]
@@ -47,7 +47,7 @@ def origin_name(number: int) -> str:
     return f"{_process[0]}-{number}"
 
 
-class Job(Generic[T]):
+class Job[T]:
     """A waiting change, with its origin for the log. Its future has the result after the commit."""
 
     def __init__(self, change: Change[T], origin: int = 0, expected: Expected | None = None) -> None:
@@ -178,7 +178,7 @@ class Writer:
         """Start committing the waiting changes."""
         self._woken.set()
 
-    def submit(
+    def submit[T](
         self, change: Change[T], origin: int = 0, expected: Expected | None = None, *, more: bool = False
     ) -> Future[T]:
         """Queue a change. With ``more``, it can wait a moment for the next one, or for `wake`."""

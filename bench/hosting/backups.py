@@ -1,7 +1,5 @@
 """The benchmark of backups: PostgreSQL with 350 MB and 3.5 GB on real nodes, beside plain restic on the same files."""
 
-from __future__ import annotations
-
 import io
 import json
 import shlex

@@ -1,7 +1,5 @@
 """The benchmark of a gateway: requests through it, beside the same Caddy directly before the same nginx."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The benchmark of ``up --from-docker``, beside ``docker cp`` that is piped into ``tar`` over OpenSSH."""
 
-from __future__ import annotations
-
 import io
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The benchmark of a pool: the commits of PostgreSQL beside a plain folder, and the pause of its backup."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -1,7 +1,5 @@
 """The benchmark of TCP through an open port and between two apps, beside podman's ``-p`` and one of its networks."""
 
-from __future__ import annotations
-
 import io
 import socket
 import time

@@ -1,7 +1,5 @@
 """Benchmarks of a real node, with real images from a registry. They need what the tests of real nodes need."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """The benchmark of a share on mergerfs: a large file through it, beside a plain mount of the same folder."""
 
-from __future__ import annotations
-
 import io
 import shutil
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Benchmarks with an app of five services: how long ``up`` takes, and how much memory a single host then needs."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

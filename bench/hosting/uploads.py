@@ -1,7 +1,5 @@
 """The benchmark of a one-line edit: ``up`` with an upload to the node, beside ``up`` with a registry."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

@@ -18,7 +18,7 @@ from functools import partial
 from itertools import groupby
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple
 
 from ... import signing
 from ...client import InProgress, NodeAgent, Workload, connect
@@ -44,7 +44,7 @@ SHOP = "sh -c 'echo fresh bread > /data/index.html; exec httpd -f -p 80 -h /data
 VISITOR = "sh -c 'until wget -q -O - http://shop; do sleep 1; done; exec sleep 3600'"
 """The commands of the two containers: a web server, and one that finds it by its name and reads its page."""
 
-LogIn: TypeAlias = Callable[[str | None, signing.Key | None], Manager]
+type LogIn = Callable[[str | None, signing.Key | None], Manager]
 """Returns a client for a role and a key, or the shared workload manager."""
 
 

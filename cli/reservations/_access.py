@@ -92,7 +92,7 @@ def access_files(session: Session) -> Iterator[tuple[Path, str, str]]:
         try:
             text = read_private(path).decode()
             private_key = PrivateKey(base64.b64decode(re.findall(r"(?m)^PrivateKey *= *(\S+)", text)[0]))
-        except (WorkloadManagerError, ValueError, TypeError, IndexError):  # one bad file hides no other
+        except WorkloadManagerError, ValueError, TypeError, IndexError:  # one bad file hides no other
             continue
         yield path, text, base64.b64encode(bytes(private_key.public_key)).decode()
 

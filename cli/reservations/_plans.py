@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 from ...errors import printable
 from .._lazy import apps
@@ -16,8 +16,6 @@ from ._preview import foresee_pooled, read_pooled, workload_lines
 from ._revision_signing import say_plan
 from ._sites import say_records, say_sites
 from ._waiting import say_warning
-
-Result = TypeVar("Result")
 
 
 class PlanPrinter:
@@ -32,7 +30,7 @@ class PlanPrinter:
         self._tid = tid
         self.document: dict[str, Any] = {"plan": [], "prices": [], "remarks": []}
 
-    def show(self, plan: apps.Plan[Result]) -> None:
+    def show[Result](self, plan: apps.Plan[Result]) -> None:
         """Show what a plan does, what it costs, and who has to sign."""
         self.document["prices"] += plan.prices
         if plan.built is not None:

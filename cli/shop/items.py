@@ -1,7 +1,5 @@
 """The calls of the package: each is an actor, and its docstring declares the arguments and the reply."""
 
-from __future__ import annotations
-
 from concurrent.futures import Future
 
 from workloadmanager.actors import Access, CallActor

@@ -1,7 +1,5 @@
 """Run the package in this process, on a store in memory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -187,7 +187,7 @@ class Reconciler:
             raise self._reports.error
         try:
             self._verified[gwid] = workload, self._callbacks.verify(workload)
-        except (Unavailable, Overloaded):
+        except Unavailable, Overloaded:
             raise
         except Exception as error:  # noqa: BLE001 - errors of a callback concern only this workload
             return error_message(error)

@@ -7,7 +7,7 @@ not see the new reservation, which then waits until it expires.
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from itertools import islice
-from typing import TypeVar, cast
+from typing import cast
 
 from ...actors import Access, CallActor, Caller, Documents, Role, takes_part
 from ...bcdb import Change, Filter, Reader
@@ -16,8 +16,6 @@ from ...models.documents import NodeEntry
 from ...rules import OPEN, Case, Purpose, Settings, quorum
 from .._directory import Directory
 from .._phonebook import Phonebook
-
-T = TypeVar("T")
 
 _MAX_LISTED = 3
 _COSIGNED = (Purpose.provision, Purpose.delete, Purpose.extend, Purpose.change, Purpose.renew)
@@ -78,7 +76,7 @@ class EntryCall(CallActor):
     def _updated(self, node: NodeEntry) -> object:
         return self._output.type(node_id=node.node_id, updated=node.updated)
 
-    def _write(self, change: Change[T], reply: Callable[[T], object] = lambda result: result) -> Future[object]:
+    def _write[T](self, change: Change[T], reply: Callable[[T], object] = lambda result: result) -> Future[object]:
         """Run a change in the store. ``reply`` turns its result into the reply."""
         return self._context.store.submit(lambda transaction: reply(change(transaction)), origin=self._request.number)
 

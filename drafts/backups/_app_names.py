@@ -43,7 +43,7 @@ def find_numeric_name(manager: Manager, tid: int, text: str) -> int | None:
         return None
     try:
         named_id = _find_id(manager, tid, text)
-    except (InputError, PermissionDenied):  # the server knows no names, or shows none without a login
+    except InputError, PermissionDenied:  # the server knows no names, or shows none without a login
         return None
     if named_id and str(named_id) != text and _can_read(manager, int(number[1])):
         ways = f"write +{text} for the one with that id, or +{named_id} for the one with that name"
@@ -77,6 +77,6 @@ def _find_id(manager: Manager, tid: int, name: str) -> int | None:
 def _can_read(manager: Manager, reservation_id: int) -> bool:
     try:
         manager.reservation_get(reservation_id=reservation_id)
-    except (InputError, NotFound, PermissionDenied):
+    except InputError, NotFound, PermissionDenied:
         return False
     return True

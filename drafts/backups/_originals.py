@@ -130,7 +130,7 @@ def read_manifest(manager: Manager, keys: Sequence[Key], manifest: Manifest) -> 
     original = _drop_services(original, manifest.unstarted)
     try:
         known = manager.reservation_revisions(reservation_id=manifest.reservation_id, number=manifest.revision)
-    except (NotFound, PermissionDenied):
+    except NotFound, PermissionDenied:
         return replace(original, is_from_here=False)
     return replace(original, is_from_here=known.revisions[0].json == manifest.json)
 

@@ -56,7 +56,7 @@ class Repository:
         return self.url.rpartition("/")[2]
 
     @property
-    def destination(self) -> "Destination":
+    def destination(self) -> Destination:
         """The store, the server or the bucket that has it."""
         is_store = self.variables.get(REST_USER) == self.name
         login = {}

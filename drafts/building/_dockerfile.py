@@ -74,7 +74,7 @@ class Dockerfile:
     def may_read(self, name: str) -> bool:
         """Return whether it copies or mounts a path of the context, a folder around it, or something in it."""
         return any(
-            source == "" or "$" in source or all(map(fnmatchcase, name.split("/"), source.split("/")))
+            source == "" or "$" in source or all(map(fnmatchcase, name.split("/"), source.split("/"), strict=False))
             for source in self._list_sources()
         )
 
@@ -107,7 +107,7 @@ def _follow_copy(path: str, source: str, destination: str, *, is_file: bool) -> 
     """Return where ``COPY source destination`` can put a path; nothing if it does not copy all of it."""
     names = _split(path)
     patterns = _split(source)
-    if len(patterns) > len(names) or not all(map(fnmatchcase, names, patterns)):
+    if len(patterns) > len(names) or not all(map(fnmatchcase, names, patterns, strict=False)):
         return []
     below = names[len(patterns) :]
     if is_file and not below:  # the destination is either its new name or its folder

@@ -83,7 +83,7 @@ def _recall_size(digest: str) -> int:
     """Return the bytes of a layer; 0 if they are not known. A file that was cut short is no valid JSON."""
     try:
         return int(json.loads(_locate_size(digest).read_bytes())["size"])
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return 0
 
 

@@ -42,7 +42,7 @@ class KeyDetector:
             return False
         try:
             key = key_of(content, name)
-        except (InputError, RecursionError):
+        except InputError, RecursionError:
             return False
         is_bare_seed = b"{" not in content
         return not is_bare_seed or not self._holders.isdisjoint((key.public_key, key.node_id))

@@ -229,7 +229,7 @@ class _OnDisk(Folder):
         with self._opening(name) as path:
             try:
                 mode = path.stat().st_mode
-            except (FileNotFoundError, NotADirectoryError):
+            except FileNotFoundError, NotADirectoryError:
                 return "missing"
         if not (stat.S_ISREG(mode) or stat.S_ISDIR(mode)):
             raise InputError(f"{brief(name)} is a socket, a pipe or a device, which cannot be copied")

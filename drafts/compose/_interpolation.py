@@ -3,7 +3,6 @@
 import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from ...common.text_files import unseen_near
 from ...errors import InputError, Problem
@@ -47,7 +46,7 @@ class Value:
     of_shell: dict[str, None] = field(default_factory=dict)  # those that come from the shell
     demand: str = ""  # the error message, if ``${NAME:?}`` names an unset variable
 
-    def read(self, other: "Value") -> str:
+    def read(self, other: Value) -> str:
         """Record the variables of a value that is embedded in this one, and return its string."""
         self.given |= other.given
         self.unset |= {name: has and self.unset.get(name, True) for name, has in other.unset.items()}
@@ -56,7 +55,7 @@ class Value:
         return other.text
 
 
-Lookup: TypeAlias = Callable[[str], Value | None]
+type Lookup = Callable[[str], Value | None]
 """Returns a variable; None if it is not set."""
 
 

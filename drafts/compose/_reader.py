@@ -95,7 +95,7 @@ class Reader:
             self.problems += error.errors or [part.problem(error.message)]
 
     @contextmanager
-    def aside(self) -> Iterator["Reader"]:
+    def aside(self) -> Iterator[Reader]:
         """Yield a reader that keeps its errors, notes and variables to itself, within the limits of this one."""
         own = copy(self)
         own.project = Project()

@@ -6,7 +6,6 @@ python-dotenv expands neither ``$NAME`` nor ``$$``, and podman-compose is under 
 
 import re
 from dataclasses import dataclass, replace
-from typing import TypeAlias
 
 from ...errors import InputError, Problem
 from ..inputs._syntax import MAX_VALUES, OrderText, read_yaml
@@ -23,7 +22,7 @@ _DEPENDENCIES = re.compile(r"services\..+\.depends_on")
 _BUILD = re.compile(r"services\.[^.]+\.build")
 _LISTED = re.compile(r"services\..+\.(env_file|tmpfs|dns|dns_opt|dns_search)")
 
-Content: TypeAlias = "str | list[Part] | dict[str, Part] | None"
+type Content = "str | list[Part] | dict[str, Part] | None"
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,24 +43,24 @@ class Part:
         """Return an exception about this value."""
         return InputError.of([self.problem(message)])
 
-    def get(self, key: str) -> "Part":
+    def get(self, key: str) -> Part:
         """Return a field. One that is missing has no content, and the line of this part."""
         found = self.content.get(key) if isinstance(self.content, dict) else None
         return found or Part(None, f"{self.path}.{key}".removeprefix("."), self.source, self.line)
 
-    def fields(self) -> dict[str, "Part"]:
+    def fields(self) -> dict[str, Part]:
         """Return the fields of a mapping."""
         if self.content and not isinstance(self.content, dict):
             raise self.error("must have names with values, each as name: value, with a space after the colon")
         return self.content if isinstance(self.content, dict) else {}
 
-    def items(self) -> list["Part"]:
+    def items(self) -> list[Part]:
         """Return the entries of a list. A single string counts as a list of one."""
         if self.content and isinstance(self.content, dict):
             raise self.error("must be a list, with a dash before each entry")
         return self.content if isinstance(self.content, list) else [self] if self.content else []
 
-    def named(self) -> dict[str, "Part"]:
+    def named(self) -> dict[str, Part]:
         """Return the fields of a mapping, or of a list of ``NAME`` and ``NAME=VALUE``."""
         if isinstance(self.content, dict):
             return self.content

@@ -9,7 +9,7 @@ from http import HTTPStatus
 from http.client import HTTPException
 from threading import Thread
 from time import monotonic
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import Any, Literal, NamedTuple
 from urllib.error import HTTPError
 from urllib.parse import urlsplit
 from urllib.request import getproxies
@@ -18,9 +18,6 @@ from ...common.platforms import name_platform
 from ...image_registry import Repository, api_origin
 from ...rules import IMAGE_NAME, RegistryLogin, registry_of
 from ..inputs._site_syntax import tcp_ports_in
-
-Key = TypeVar("Key")
-Value = TypeVar("Value")
 
 # Seconds, for all registries together.
 DNS_TIMEOUT = 1.0
@@ -52,7 +49,7 @@ def ask(questions: Iterable[Question]) -> dict[Question, Answer]:
     return _within(RESPONSE_TIMEOUT, _answer, [question for question, host in hosts.items() if host in known])
 
 
-def _within(seconds: float, function: Callable[[Key], Value], keys: Iterable[Key]) -> dict[Key, Value]:
+def _within[Key, Value](seconds: float, function: Callable[[Key], Value], keys: Iterable[Key]) -> dict[Key, Value]:
     """Map keys to results in parallel, up to a timeout. The threads are daemons: DNS cannot be interrupted."""
     results: dict[Key, Value] = {}
 

@@ -27,7 +27,7 @@ class BackupSettings:
         """Whether it asks for no backups."""
         return bool(self.to) and (self.to.lower() == "none" or truth_in(self.to) is False)
 
-    def with_setting(self, name: str, text: str) -> "BackupSettings":
+    def with_setting(self, name: str, text: str) -> BackupSettings:
         """Return them with one more, as it was typed, or raise `InputError`."""
         text = text.strip()
         if not text:

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 from ...common.amounts import bytes_in, seconds_in, truth_in
 from ...errors import InputError, Problem
@@ -18,7 +18,7 @@ from ...rules import MAX_FILES_BYTES, File, Healthcheck, RegistryLogin
 from ...schema import brief, near_miss
 from ._variables import interpolate, split_command, variables_in
 
-ReadFile: TypeAlias = Callable[[str], File]
+type ReadFile = Callable[[str], File]
 """Returns a local file by its name in the order file, or raises `InputError`."""
 
 CONDITIONS = ("service_started", "service_healthy", "service_completed_successfully")

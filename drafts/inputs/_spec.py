@@ -123,7 +123,7 @@ class Spec:
         """Return an error for each missing variable or file. Only a running reservation can do without them."""
         return [need.refusal for workload in self.workloads for need in workload.needs if need.refusal]
 
-    def with_images(self, images: Mapping[str, str]) -> "Spec":
+    def with_images(self, images: Mapping[str, str]) -> Spec:
         """Return it with the images of some containers, by their names."""
         workloads = list(self.workloads)
         for position, workload in enumerate(workloads):

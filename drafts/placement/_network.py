@@ -6,8 +6,6 @@ listed first, which makes it the hub.
 Nodes derive a tunnel address from each subnet: ``100.64.20.3`` from ``10.20.3.0/24``.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import secrets

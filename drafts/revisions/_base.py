@@ -11,7 +11,7 @@ import msgspec
 from ... import rules
 from ...errors import Conflict
 from ...models.documents import Data
-from ...models.fields import DataFields, ListedOptions, WrittenData
+from ...models.fields import ContainerFields, DataFields, ListedOptions, VolumeFields, WrittenData
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision
 from ...rules.hosting._signed_text import Sharing, read_awaits_data, read_down, read_sharing
@@ -26,7 +26,7 @@ from ..inputs._defaults import DATA, DATA_MODEL, KINDS, complete
 from ..inputs._site_syntax import tcp_ports_in
 from ..inputs._types import SignedFields, as_signed, as_written_container
 from ._devices import Device, devices_in
-from ._entries import ContainerEntry, TypedEntry, VolumeEntry, Workload, list_uploads
+from ._entries import ContainerEntry, TypedEntry, VolumeEntry, list_uploads
 
 
 class Customer(NamedTuple):
@@ -86,7 +86,9 @@ class Version:
         lists: Mapping[str, Any] = self.data
         return {**self._index_workloads(lists[kind])}
 
-    def _index_workloads(self, workloads: list[Workload]) -> dict[int, TypedEntry[Workload]]:
+    def _index_workloads[Workload: ContainerFields | VolumeFields](
+        self, workloads: list[Workload]
+    ) -> dict[int, TypedEntry[Workload]]:
         entries = [TypedEntry(fields, self.get_options(fields["workload_id"])) for fields in workloads]
         return {entry.id: entry for entry in entries}
 

@@ -1,17 +1,15 @@
 """Containers and volumes with their options, as typed data."""
 
 from collections.abc import Collection
-from typing import Generic, Self, TypeAlias, TypeVar, cast
+from typing import Self, cast
 
 from ...models.fields import ContainerFields, DataFields, ListedOptions, OptionFields, VolumeFields
 from ...rules.hosting._uploads import is_uploaded, read_image_digest
 from ..finishing._secret_digests import Entry
 from ..inputs._types import RevisionFields
 
-Workload = TypeVar("Workload", bound=ContainerFields | VolumeFields)
 
-
-class TypedEntry(Entry, Generic[Workload]):
+class TypedEntry[Workload: ContainerFields | VolumeFields](Entry):
     """An `Entry` whose keys are checked. `Entry` itself takes any dictionaries, as programs pass their own."""
 
     fields: Workload  # type: ignore[assignment]
@@ -36,8 +34,8 @@ class TypedEntry(Entry, Generic[Workload]):
         return {**self.options, "workload_id": self.id}
 
 
-ContainerEntry: TypeAlias = TypedEntry[ContainerFields]
-VolumeEntry: TypeAlias = TypedEntry[VolumeFields]
+type ContainerEntry = TypedEntry[ContainerFields]
+type VolumeEntry = TypedEntry[VolumeFields]
 
 
 def as_container(entry: Entry) -> ContainerEntry:

@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import replace
 from itertools import count
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from ...errors import Problem
 from ...models.documents import Data
@@ -27,8 +27,8 @@ from ._mounts import choose_disk_type
 FIXED_KINDS: Final = ("zdbs", "kubernetes")
 _LOGIN = "registry_login"
 
-_Container: TypeAlias = WrittenContainer | ContainerFields
-_Volume: TypeAlias = WrittenVolume | VolumeFields
+type _Container = WrittenContainer | ContainerFields
+type _Volume = WrittenVolume | VolumeFields
 
 
 class _Traits(NamedTuple):

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from copy import deepcopy
 from dataclasses import replace
 from itertools import count
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from ...errors import Conflict, InputError
 from ...models.fields import ContainerFields, OptionFields, WrittenData
@@ -28,8 +28,6 @@ from ._propose import NOT_OWN, Change, ids_to_delete, propose
 from ._running import add_running, pin_image
 from ._sites import sites_after
 from ._stopping import stays_stopped
-
-T = TypeVar("T")
 
 
 class RollbackTarget(NamedTuple):
@@ -253,7 +251,7 @@ def _get_options_of_today(present: RevisionBase, workload_id: int) -> OptionFiel
     return running.options if running else present.current.get_options(workload_id)
 
 
-def _merge_reach(earlier: Mapping[str, T], today: Mapping[str, T], left: Collection[str]) -> dict[str, T]:
+def _merge_reach[T](earlier: Mapping[str, T], today: Mapping[str, T], left: Collection[str]) -> dict[str, T]:
     """Return today's entries, and those earlier ones that others have left, with their earlier values."""
     return dict(today) | {name: value for name, value in earlier.items() if name in today or name in left}
 

@@ -9,7 +9,6 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TypeVar
 
 import msgspec
 
@@ -22,7 +21,6 @@ from ._failures import LOCKED, UNREACHABLE, ResticError, Stalled
 from ._scratch import SPARE_CACHE
 from ._state import Access
 
-T = TypeVar("T")
 Watch = Callable[[], None]
 """Is called all the time while restic runs. If it raises, restic is ended."""
 
@@ -200,7 +198,7 @@ def escape_pattern(path: str) -> str:
     return re.sub(r"([\\*?\[])", r"\\\1", path)
 
 
-def read_messages(output: bytes, kind: type[T]) -> list[T]:
+def read_messages[T](output: bytes, kind: type[T]) -> list[T]:
     """Return the lines of restic's output that are JSON of some type."""
     messages = []
     for line in output.splitlines():
@@ -209,7 +207,7 @@ def read_messages(output: bytes, kind: type[T]) -> list[T]:
     return messages
 
 
-def read_message(output: bytes, kind: type[T]) -> T:
+def read_message[T](output: bytes, kind: type[T]) -> T:
     """Return the last such line, or raise."""
     if messages := read_messages(output, kind):
         return messages[-1]

@@ -92,7 +92,7 @@ def _read_healthcheck(config: bytes) -> _ImageHealthcheck | None:
     """Return the check in an image's configuration, if it is valid. podman leaves it out for an OCI manifest."""
     try:
         return msgspec.convert(json.loads(config)["config"]["Healthcheck"], _ImageHealthcheck)
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return None
 
 

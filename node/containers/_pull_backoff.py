@@ -40,7 +40,7 @@ class PullBackoff:
             raise RuntimeError(f"{earlier.reason}; the node now waits for hours between attempts, unless you retry")
         try:
             yield
-        except (NotServed, PodmanHangs):
+        except NotServed, PodmanHangs:
             raise
         except RuntimeError as error:
             number = earlier.number + 1

@@ -66,7 +66,7 @@ def _ask_name_server(name: str) -> list[str]:
     address = choose_resolver(resolvers, find_silent(resolvers))
     try:
         return [record.to_text() for record in resolver.resolve_at(address, f"{name}.", "A")]
-    except (resolver.NXDOMAIN, resolver.NoAnswer):
+    except resolver.NXDOMAIN, resolver.NoAnswer:
         return []
     except exception.DNSException:  # the machine may have another way to ask, such as DNS over TLS
         return look_up(name).addresses

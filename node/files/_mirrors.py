@@ -66,7 +66,7 @@ class Mirrors:
         with _START_LOCK:
             try:
                 connection.connect(str(address))
-            except (FileNotFoundError, ConnectionRefusedError):
+            except FileNotFoundError, ConnectionRefusedError:
                 self._start_keeper(root, address, connection)
         return connection
 

@@ -8,7 +8,6 @@ import posixpath
 from collections.abc import Iterable, Mapping
 from contextlib import ExitStack
 from pathlib import Path
-from typing import TypeVar
 
 from ...rules import Move, WorkloadOptions, find_mountpoint
 from ...rules.hosting._data_layout import RECORD_FOLDER, is_within
@@ -21,7 +20,6 @@ from ._filling import Filling
 from ._joining import join_folder
 from ._sent_files import SentFiles
 
-Value = TypeVar("Value")
 
 
 class FilledMounts:
@@ -65,7 +63,7 @@ class FilledMounts:
         with explaining_failure(move), ExitStack() as stack:
             try:
                 source = stack.enter_context(open_folder(home, move.source.folder))
-            except (FileNotFoundError, NotADirectoryError):
+            except FileNotFoundError, NotADirectoryError:
                 return
             join_folder(filling, source, move.target.folder.lstrip("/"), move.others, digests)
 
@@ -107,7 +105,7 @@ class FilledMounts:
         return Filling(volume, workload.options.name or workload.gwid, identify_version(workload), workload.uid_base)
 
 
-def relate(by_path: Mapping[str, Value], folder: str) -> dict[str, Value]:
+def relate[Value](by_path: Mapping[str, Value], folder: str) -> dict[str, Value]:
     """Return the entries below a folder, by their paths in it."""
     start = f"{folder}/"
     return {path.removeprefix(start): value for path, value in by_path.items() if path.startswith(start)}

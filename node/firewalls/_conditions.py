@@ -31,7 +31,7 @@ class Share(IntEnum):
     MOST = 3
     ALL = 4
 
-    def negate_if(self, is_negated: bool) -> "Share":  # noqa: FBT001 - its name says what the argument is
+    def negate_if(self, is_negated: bool) -> Share:  # noqa: FBT001 - its name says what the argument is
         return Share(Share.ALL - self) if is_negated else self
 
 
@@ -54,13 +54,13 @@ class Packet(NamedTuple):
     last_port: int = 0  # if it stands for a range that begins at ``port``
 
     @classmethod
-    def to_port(cls, version: int, uplink: str, protocol: str, port: int, address: str = "") -> "Packet":
+    def to_port(cls, version: int, uplink: str, protocol: str, port: int, address: str = "") -> Packet:
         label = f"{protocol.upper()} {port}"
         if address:
             label += f" at {address}"
         return cls(label, version, uplink, protocol=protocol, port=port, address=address)
 
-    def extend_to(self, last_port: int) -> "Packet":
+    def extend_to(self, last_port: int) -> Packet:
         """Return the example of a range that begins at its port."""
         if last_port == self.port:
             return self
@@ -69,7 +69,7 @@ class Packet(NamedTuple):
     def format_ports(self, separator: str = "-") -> str:
         return f"{self.port}{separator}{self.last_port}" if self.last_port else str(self.port)
 
-    def build_reply(self) -> "Packet":
+    def build_reply(self) -> Packet:
         """Return what the machine answers to a packet for one of its ports."""
         return Packet(
             self.label,
@@ -114,7 +114,7 @@ class Condition(NamedTuple):
     is_negated: bool = False
 
     @classmethod
-    def of_flags(cls, mask: Sequence[str], expected: Sequence[str], *, is_negated: bool) -> "Condition":
+    def of_flags(cls, mask: Sequence[str], expected: Sequence[str], *, is_negated: bool) -> Condition:
         """Return the condition that of some flags of TCP, exactly the expected ones are set."""
         return cls("flags", [flag for flag in ("syn", "ack") if {flag} & set(mask) == set(expected)], is_negated)
 
@@ -151,7 +151,7 @@ class Rule:
     position: int  # its number in iptables, and its handle in nftables
     conditions: list[Condition] = field(default_factory=list)
     shares: list[Share] = field(default_factory=list)  # of its other conditions, such as a rate limit
-    choices: list[list["Rule"]] = field(default_factory=list)  # of each list, one has to match: the rows of a set
+    choices: list[list[Rule]] = field(default_factory=list)  # of each list, one has to match: the rows of a set
     sources: Literal["", "listed", "unlisted"] = ""  # whether it is for some senders, or for all but some
     has_unknown_ports: bool = False  # a condition with an unknown share may be about the port
     verdict: str = ""  # accept, drop, reject, return, jump, goto, mark, or queue if another program decides
@@ -200,7 +200,7 @@ class Rule:
         can_match = self.measure(packet, "version", "destination") > Share.NONE
         return self.verdict in REFUSALS and can_match and self.is_selective(packet, "version")
 
-    def combine_with(self, jump: "Rule") -> "Rule":
+    def combine_with(self, jump: Rule) -> Rule:
         """Return it with the conditions of the jump that leads to its chain."""
         return replace(
             self,

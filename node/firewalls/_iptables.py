@@ -51,7 +51,7 @@ def has_iptables_nft(program: str = "iptables") -> bool:
     return False
 
 
-def list_iptables() -> Iterator["Iptables"]:
+def list_iptables() -> Iterator[Iptables]:
     """Yield the tables of iptables-nft, and those of iptables-legacy that are in use. The kernel applies both kinds."""
     for version, program in _PROGRAMS.items():
         names = []

@@ -45,7 +45,7 @@ _DESTINATION = 'family="ipv4" destination address="{address}" '
 _LATE_CHAIN = "filter_IN_{zone}_post"  # has the rich rules with such a priority
 
 
-def list_tables(of_iptables: Collection[tuple[str, str]]) -> Iterator["Nftables"]:
+def list_tables(of_iptables: Collection[tuple[str, str]]) -> Iterator[Nftables]:
     """Yield the tables that filter, but for the node's own, and for those that were read through iptables."""
     bases = defaultdict[tuple[str, str], list[BaseChain]](list)
     for chain in _list("chain", "list", "chains"):

@@ -27,7 +27,7 @@ class EgressAddresses(NamedTuple):
     host: str = HOST_ADDRESSES[0]  # the host end of every egress veth
     pool: IPv4Network = EGRESS_POOLS[0]  # has one address for the other end of each
 
-    def avoid_collisions(self, nameserver: str) -> "EgressAddresses":
+    def avoid_collisions(self, nameserver: str) -> EgressAddresses:
         """Return them, with a free one in place of each that the machine uses. ``nameserver`` is that of containers."""
         used = []
         for text in (*_list_routed(), *list_resolvers(), nameserver):

@@ -110,6 +110,6 @@ def resolve(host: str) -> list[IPv4Address | IPv6Address]:
     """Return the addresses of a host, IPv4 first; none if it cannot be resolved. This can take many seconds."""
     try:
         found = [ip_address(each[4][0]) for each in socket.getaddrinfo(host.strip("[]"), None, type=socket.SOCK_DGRAM)]
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return []
     return sorted((getattr(each, "ipv4_mapped", None) or each for each in found), key=lambda each: each.version)

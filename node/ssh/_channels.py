@@ -116,7 +116,7 @@ async def _from_client(reader: asyncssh.SSHReader[bytes], descriptor: int) -> No
                 rest = memoryview(await reader.read(_CHUNK))
             except asyncssh.TerminalSizeChanged as change:
                 _resize(descriptor, change.width, change.height)
-            except (asyncssh.BreakReceived, asyncssh.SignalReceived):
+            except asyncssh.BreakReceived, asyncssh.SignalReceived:
                 pass
             else:
                 while rest:

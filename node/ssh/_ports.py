@@ -103,7 +103,7 @@ def _holder(port: int) -> str:
     """Return what ``ss`` knows of the sockets that listen at a port."""
     try:
         return run("ss", "--no-header", "--listening", "--tcp", "--processes", "--extended", f"sport = :{port}")
-    except (RuntimeError, OSError):
+    except RuntimeError, OSError:
         return ""
 
 

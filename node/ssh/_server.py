@@ -132,7 +132,7 @@ def _answer(questions: socket.socket, logins: Logins) -> None:
                 if (question := messages.receive_question(questions)) is None:
                     return
                 answer, descriptors = logins.answer(question)
-            except (msgspec.DecodeError, UnicodeError):  # it passes on untrusted input, such as user names
+            except msgspec.DecodeError, UnicodeError:  # it passes on untrusted input, such as user names
                 answer = messages.Answer(kind="input", message="the node does not take this request")
                 descriptors = []
             try:

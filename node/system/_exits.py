@@ -32,7 +32,7 @@ def load_runs(workload: LocalWorkload) -> Runs:
     """Return the record of a container. A missing or damaged one begins anew."""
     try:
         return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=Runs)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return Runs()
 
 

@@ -66,7 +66,7 @@ class Logs:
                 path.parent.rmdir()
 
 
-def follow(path: Path, lines: int, *, since: int = 0, timestamps: bool = False) -> Generator[bytes, None, None]:
+def follow(path: Path, lines: int, *, since: int = 0, timestamps: bool = False) -> Generator[bytes]:
     """Yield a log file, or its last ``lines``, and then follow it. An empty chunk means the end of the file for now.
 
     Lines that began before ``since``, in nanoseconds of Unix time, are left out. With ``timestamps``, each line begins

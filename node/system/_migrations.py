@@ -38,7 +38,7 @@ def load_migrations(workload: LocalWorkload) -> Migrations:
     """Return the record of a container. A missing or damaged one begins anew."""
     try:
         return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=Migrations)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return Migrations()
 
 

@@ -80,7 +80,7 @@ class Revising(NamedTuple):
     before: Sequence[WorkloadRef]
     after: Sequence[WorkloadRef]
 
-    def list_containers(self) -> list["_Container"]:
+    def list_containers(self) -> list[_Container]:
         """Return the services that exist before the revision."""
         after = {ref.workload_id: ref for ref in self.after}
         reports = {result.workload_id: report_of(result) for result in self.reservation.results}

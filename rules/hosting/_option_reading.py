@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from functools import cache
-from typing import Any, Literal, TypeVar, get_args, get_origin
+from typing import Any, Literal, get_args, get_origin
 
 import msgspec
 
@@ -11,8 +11,6 @@ from ...schema import brief, closest
 from ..reservation._options import OPTIONS_PATH, SEALABLE, Options, WorkloadOptions
 from ..reservation._terms import Site
 from ._option_checks import check_fields
-
-Part = TypeVar("Part", bound=msgspec.Struct)
 
 _MAX_HINTS = 100  # guessing is slow, and an error shows no more problems than these
 _EXPECTED: Mapping[object, str] = {
@@ -102,7 +100,7 @@ def _index_fields(kind: type[msgspec.Struct]) -> dict[str, msgspec.structs.Field
     return {field.name: field for field in msgspec.structs.fields(kind)}
 
 
-def read_part(kind: type[Part], value: object, path: str, problems: list[Problem]) -> Part | None:
+def read_part[Part: msgspec.Struct](kind: type[Part], value: object, path: str, problems: list[Problem]) -> Part | None:
     """Read an object field by field, as msgspec stops at the first error. Return None if a required one is missing."""
     given = _unpack_struct(value)
     known = _index_fields(kind)

@@ -277,7 +277,7 @@ def _would_signature_count(case: Case, purpose: Purpose, tid: int, now: int) -> 
     """Return whether a person's signature would be accepted now, and would change the reservation."""
     try:
         return with_signature(case, purpose, tid, now) is not case
-    except (Conflict, InputError, PermissionDenied):
+    except Conflict, InputError, PermissionDenied:
         return False
 
 

@@ -9,7 +9,7 @@ from ...models.documents import Container, Workload
 from ...schema import NOT_SET, Schema, to_dict
 from ...schema import SECRET_FIELDS as SECRETS
 from ..hosting._sites import build_routes
-from ..reservation._case import Case, Document, WorkloadRef, with_fields, workloads_of
+from ..reservation._case import Case, WorkloadRef, with_fields, workloads_of
 from ..reservation._enums import NextAction, WorkloadKind
 from ..reservation._formats import format_gwid, read_local_id
 from ..reservation._reports import hide_logs
@@ -160,7 +160,7 @@ SECRET_FIELDS = SECRETS | {"json", "customer_signature", "signature", "entrypoin
 """The fields that only the parties of a reservation see; for others they are empty."""
 
 
-def without_secrets(document: Document) -> Document:
+def without_secrets[Document](document: Document) -> Document:
     """Return a copy of a reservation or a workload's envelope in which every field of `SECRET_FIELDS` is empty.
 
     The envelope's ``options`` and ``hosts`` are emptied too. Results are as in `without_logs`.

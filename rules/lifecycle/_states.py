@@ -6,7 +6,7 @@ in modules of their own; the first lines of their docstrings are printed on that
 
 from collections.abc import Callable
 from enum import StrEnum
-from typing import Any, TypeAlias, cast
+from typing import Any, cast
 
 import msgspec
 
@@ -28,10 +28,10 @@ from . import _revising as change
 from . import _suspending as suspend
 from ._refusals import check_signer
 
-Condition: TypeAlias = Callable[[Case, Any, int], bool]
+type Condition = Callable[[Case, Any, int], bool]
 """Whether a row applies to a reservation, an event and the time; raises `PermissionDenied` if the caller may not."""
 
-Effect: TypeAlias = Callable[[Case, Any, int], Step]
+type Effect = Callable[[Case, Any, int], Step]
 """What a row changes besides the state, given the reservation, the event and the time."""
 
 

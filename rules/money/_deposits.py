@@ -48,7 +48,7 @@ class Deposit(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         """Its source, without the differences of case and spaces that arise when it is typed again."""
         return "".join(unicodedata.normalize("NFC", self.source).casefold().split())
 
-    def is_same_money(self, other: "Deposit") -> bool:
+    def is_same_money(self, other: Deposit) -> bool:
         """Return whether another deposit has the same parties, farm and amount."""
         is_same_amount = Decimal(self.amount) == Decimal(other.amount)
         return is_same_amount and (self.key, self.farm_id) == (other.key, other.farm_id)

@@ -70,8 +70,8 @@ def add_shares(shares: Mapping[str, Share], added: Mapping[str, Share]) -> dict[
     sums = dict(shares)
     for node_id, more in added.items():
         share = shares.get(node_id, Share(NOTHING.amounts))
-        amounts = map(add, share.amounts, more.amounts)
-        parts = map(add, _parse_prices(share), _parse_prices(more))
+        amounts = map(add, share.amounts, more.amounts, strict=False)
+        parts = map(add, _parse_prices(share), _parse_prices(more), strict=False)
         sums[node_id] = _build_share(tuple(amounts), more.farm_id or share.farm_id, parts)
     return sums
 
@@ -191,7 +191,7 @@ def _compute_excess(amounts: Mapping[str, _Amounts], others: Mapping[str, _Amoun
     """Return by how much amounts exceed others, for the nodes on which one does."""
     excess = {}
     for node_id, own in amounts.items():
-        differences = map(sub, own, others.get(node_id, _NOTHING))
+        differences = map(sub, own, others.get(node_id, _NOTHING), strict=False)
         above = tuple([max(difference, 0) for difference in differences])
         if any(above):
             excess[node_id] = above

@@ -8,7 +8,7 @@ and its node adds the kept folders: the ``VOLUME`` folders of images that have n
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import msgspec
 
@@ -71,10 +71,7 @@ class _Marked(Protocol):
     def failed_update(self) -> int: ...
 
 
-_AnySnapshot = TypeVar("_AnySnapshot", bound=_Marked)
-
-
-def find_last_sound(snapshots: Sequence[_AnySnapshot]) -> _AnySnapshot | None:
+def find_last_sound[AnySnapshot: _Marked](snapshots: Sequence[AnySnapshot]) -> AnySnapshot | None:
     """Return the last of some snapshots whose data no failed update has touched."""
     return next((snapshot for snapshot in reversed(snapshots) if not snapshot.failed_update), None)
 

@@ -1,7 +1,7 @@
 """A reservation with what the server knows about it, and where its workloads run."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple, Self, TypeVar, cast
+from typing import Any, NamedTuple, Self, cast
 
 import msgspec
 
@@ -17,7 +17,6 @@ ANSWER_TIME = 3 * 86400
 
 _GRACE_PART = 4  # a grace period lasts at most a quarter of the paid time
 
-Document = TypeVar("Document")
 
 _FAMILIES = {
     "containers": WorkloadKind.container,
@@ -347,7 +346,7 @@ class Step(msgspec.Struct, frozen=True):
     dequeue: tuple[QueueRow, ...] = ()  # the rows to remove from them
 
 
-def with_fields(document: Document, **fields: object) -> Document:
+def with_fields[Document](document: Document, **fields: object) -> Document:
     """Return a copy of a document with some fields replaced."""
     generated: Any = document  # the types are created at start, so type checkers only know the protocols
     changed: Document = msgspec.structs.replace(generated, **fields)

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import msgspec
 
@@ -14,8 +14,8 @@ from ...errors import InputError, Problem
 from ...models.documents import Container
 from ...schema import NOT_SET, brief
 
-Address: TypeAlias = IPv4Address | IPv6Address
-Cidr: TypeAlias = IPv4Network | IPv6Network
+type Address = IPv4Address | IPv6Address
+type Cidr = IPv4Network | IPv6Network
 
 _PRIVATE = tuple(map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")))
 _HOST_NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9_.-]*[A-Za-z0-9.])?")

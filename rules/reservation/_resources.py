@@ -1,7 +1,5 @@
 """The resources that workloads reserve on their nodes: cores, memory and disk."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from operator import le
 from types import MappingProxyType
@@ -218,7 +216,7 @@ def check_capacity(
             resources = resources.plus(roots[node_id])
         together = needed[node_id].plus(resources) if node_id in needed else resources
         needed[node_id] = together
-        if all(map(le, together, there[node_id])):
+        if all(map(le, together, there[node_id], strict=False)):
             continue
         for name, own, wanted, available in zip(Resources._fields, resources, together, there[node_id], strict=True):
             if own and wanted > available:

@@ -54,7 +54,7 @@ def parse_runs(data_json: str) -> Runs | None:
     """Return the runs in the data of a result; None if they are missing or malformed."""
     try:
         runs = _decode(data_json or "{}").runs
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return runs and msgspec.structs.replace(runs, exits=runs.exits[-MAX_EXITS:], kills=runs.kills[-MAX_EXITS:])
 

@@ -9,7 +9,7 @@ import json
 import re
 from collections.abc import Collection, Iterable, Mapping
 from functools import partial
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import base58
 import msgspec
@@ -22,7 +22,7 @@ from ._enums import Purpose, ResultState
 from ._formats import format_gwid
 from ._settings import Settings
 
-Form: TypeAlias = Literal["bound", "id-bound", "plain"]
+Form = Literal["bound", "id-bound", "plain"]
 """The name of a form of signed bytes."""
 
 FORMS: tuple[Form, ...] = ("bound", "id-bound", "plain")

@@ -36,12 +36,12 @@ class Pool(msgspec.Struct, frozen=True):
     apps: tuple[PoolApp, ...] = ()
 
 
-def label_app(app: "PoolApp | replies.PoolApp") -> str:
+def label_app(app: PoolApp | replies.PoolApp) -> str:
     """Return the name of an app with its id, as ``choir (7)``."""
     return f"{printable(app.name)} ({app.reservation_id})" if app.name else f"reservation {app.reservation_id}"
 
 
-def name_largest(apps: "Sequence[PoolApp | replies.PoolApp]", resource: Literal["disk", "memory"]) -> str:
+def name_largest(apps: Sequence[PoolApp | replies.PoolApp], resource: Literal["disk", "memory"]) -> str:
     """Return a sentence that names the apps which use most of a resource; empty if there are none."""
     get_amount = attrgetter(resource)
     largest = sorted(filter(get_amount, apps), key=get_amount, reverse=True)[:_NAMED_APPS]

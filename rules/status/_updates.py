@@ -133,6 +133,6 @@ def _iter_updates(
         if status.status in ("ok", "error"):
             try:
                 update = msgspec.json.decode(data.get(status.workload_id, ""), type=UpdateReport)
-            except (ValueError, RecursionError):
+            except ValueError, RecursionError:
                 update = UpdateReport()
             yield status, update

@@ -1,7 +1,5 @@
 """The connections of the Redis protocol: each reads commands, and answers them in order and within the limits."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import deque

@@ -6,7 +6,7 @@ docstring with an ``in`` and an ``out`` block.
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
@@ -20,7 +20,7 @@ from .._state import Route, ServerState
 from ._resp import Encode, read_payload
 from ._session import Pending, Session
 
-Answer: TypeAlias = Callable[..., bytes | Pending]
+type Answer = Callable[..., bytes | Pending]
 """Answers a call, or prepares the message for the actor that does."""
 
 OWN_CALLS: dict[bytes, Answer] = {}

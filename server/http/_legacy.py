@@ -4,7 +4,7 @@ import asyncio
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from email.utils import formatdate
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 from starlette.applications import Starlette
@@ -145,7 +145,7 @@ async def _on_error(_request: Request, error: Any) -> Response:  # noqa: ANN401 
     return JSONResponse({"error": str(error)}, status_of(error, _GUEST))
 
 
-_Call: TypeAlias = Callable[[LegacyRequest], Awaitable[object] | AsyncIterator[object]]
+type _Call = Callable[[LegacyRequest], Awaitable[object] | AsyncIterator[object]]
 """Returns JSON data, or yields the entries of a list."""
 
 

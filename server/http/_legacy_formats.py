@@ -76,6 +76,6 @@ def format_result_data(text: str) -> object:
     """Return the data of a result as raw JSON, byte for byte, since nodes signed it. Other data stays a string."""
     try:
         msgspec.json.decode(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return text
     return msgspec.Raw(text.encode())

@@ -5,7 +5,7 @@ import hashlib
 import re
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 from starlette.datastructures import QueryParams
@@ -24,8 +24,8 @@ from .._logs import log_unexpected
 from .._state import ServerState
 from ._table import Endpoint
 
-Handler: TypeAlias = Callable[[Request], Awaitable[Response]]
-RouteSpec: TypeAlias = tuple[str, str, Handler]
+type Handler = Callable[[Request], Awaitable[Response]]
+type RouteSpec = tuple[str, str, Handler]
 """A method, a path, and their handler."""
 
 EXPECTED = (HTTPException, WorkloadManagerError)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from hashlib import sha256
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 from zlib import crc32
 
 import msgspec
@@ -15,7 +15,7 @@ from ...directory._preferences import Preferences, normal_form
 _DELIVERIES = "notification_sent"
 _ADDRESSES = "notification_address"
 
-Topic: TypeAlias = tuple[int, str]
+type Topic = tuple[int, str]
 """What a task is about, as ``(7, "pay")``: a reservation id, or 0 for a node or a balance, and the task.
 
 The task can have a suffix: the node id, or the number of an extension request or a revision.

@@ -94,7 +94,7 @@ def is_refused(store, name, arguments):
     def change(transaction):
         try:
             write(transaction, name, arguments)
-        except (Conflict, InputError, NotFound):
+        except Conflict, InputError, NotFound:
             return True
         return False
 

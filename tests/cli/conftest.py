@@ -1,7 +1,5 @@
 """What the tests of the command line share: a run of it in this process, and a small grid to run it on."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

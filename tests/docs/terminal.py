@@ -1,7 +1,5 @@
 """A page that is typed in at one terminal: its files are saved, its commands run in order, what they print is kept."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

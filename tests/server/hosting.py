@@ -173,7 +173,7 @@ class Client:
         """Whether the server closes, without a word more."""
         try:
             self.reply()
-        except (EOFError, ConnectionError):
+        except EOFError, ConnectionError:
             return True
         return False
 

@@ -1,7 +1,5 @@
 """A PostgreSQL server for tests, trials and benchmarks, on a socket in a folder of its own."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 A module shares one `World`; its tests ask only for reservations that they registered themselves.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

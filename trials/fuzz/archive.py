@@ -39,7 +39,7 @@ def mutated(data, random):
     """
     try:
         entries = entries_of(data[1:])
-    except (ValueError, TypeError, msgpack.UnpackException):
+    except ValueError, TypeError, msgpack.UnpackException:
         return data
     if len(entries) < 3:
         return data
@@ -74,7 +74,7 @@ def with_end(entries):
     """Return an archive of some entries with its end. Entries that cannot be read get none."""
     try:
         found = [entry for entry in entries_of(entries) if isinstance(entry, list) and entry]
-    except (ValueError, TypeError, msgpack.UnpackException):
+    except ValueError, TypeError, msgpack.UnpackException:
         return entries
     counts = Counter(entry[0] for entry in found if isinstance(entry[0], str))
     counts.pop("workloadmanager.bcdb", None)  # the header

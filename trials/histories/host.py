@@ -1,7 +1,5 @@
 """A workload manager that all examples of a state machine share."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 

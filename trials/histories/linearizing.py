@@ -8,8 +8,6 @@ A call without an answer can have taken effect at any time after its start, or n
 right for it, and an order can leave it out.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import Any, NamedTuple
 

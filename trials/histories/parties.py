@@ -4,8 +4,6 @@ The clock only moves when a test moves it. Before that, a read applies all due d
 Between two moves, it must make no difference whether a deadline is already stored.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import ClassVar
 

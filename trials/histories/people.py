@@ -1,7 +1,5 @@
 """The parties of a history: users, farms and nodes with their keys, in the directory of a workload manager."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping
 from dataclasses import dataclass

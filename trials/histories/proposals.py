@@ -1,7 +1,5 @@
 """The reservations of the histories: a few shapes, and single mistakes in them."""
 
-from __future__ import annotations
-
 import json
 from itertools import count
 from typing import NamedTuple

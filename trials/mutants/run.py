@@ -7,8 +7,6 @@ calls are collected once. For each change, the tests that execute the line run i
 failure. A surviving change either has no effect (``is`` in place of ``==``), or needs a test.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import gc

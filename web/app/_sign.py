@@ -245,7 +245,7 @@ def extend_page(page: PageRequest) -> PageData:
         if rules.with_signature(case, Purpose.extend, customer, page.deadline_time, until=until) is case:
             raise Redirect(path)
         raise Redirect(f"{sign_path(case.reservation.id, Purpose.extend, customer)}&until={until}")
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         if "days" in given or day:
             problem = "Give a number of days, or a date such as 2027-03-01."
         else:

@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field
 from functools import cache, cached_property
-from typing import NamedTuple, Self, TypeAlias
+from typing import NamedTuple, Self
 from urllib.parse import quote, urlencode
 
 from starlette.datastructures import QueryParams
@@ -27,7 +27,7 @@ from ...rules.status._states import States, decide_states
 from ...schema import brief
 from ._labels import isolated, short
 
-PageData: TypeAlias = dict[str, object]
+type PageData = dict[str, object]
 """The variables of a template."""
 
 PAYMENTS = (Purpose.farmer, Purpose.extend_paid)

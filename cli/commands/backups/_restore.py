@@ -1,7 +1,5 @@
 """``workloadmanager restore``: brings a snapshot back in place, as a new app, or on another node."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Option

@@ -74,7 +74,7 @@ def _is_folder(connection: client.SshConnection, path: str) -> bool:
         run_tool(connection, client.ssh_protocol.Export(os.fsencode(path), only=()), lambda _: None)
     except client.ssh_protocol.NotUnderstood:
         raise
-    except (NotFound, InputError):
+    except NotFound, InputError:
         return False
     return True
 

@@ -35,7 +35,7 @@ MAX_LINE = 2**16  # bytes; an unfinished line of this length is printed without 
 
 Reader = Callable[[Write], object]
 """Hands the logs of a container to a function, and returns at their end."""
-Errors = Generator[WorkloadManagerError, None, None]
+Errors = Generator[WorkloadManagerError]
 """Writes the logs of several containers while it is iterated, and yields why a log could not be read."""
 
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING, Annotated, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import typer
 from typer import Argument, Option
@@ -33,7 +33,7 @@ MIN_MILLICORES = 10  # less is refused by the registration
 SSH_KEYS = ("id_ed25519.pub", "id_ecdsa.pub", "id_rsa.pub")
 IN_A_NETWORK = "is for containers, databases and kubernetes machines, which are in a network"
 
-Several: TypeAlias = list[str] | None
+Several = list[str] | None
 CONTAINER = "Run a container of this image, as nginx:1.27, or of a flist; can be repeated."
 VARIABLE = "An environment variable of the containers; can be repeated."
 VOLUME = "A volume, mounted in the containers at PATH; can be repeated."

@@ -8,7 +8,7 @@ from copy import copy
 from enum import StrEnum
 from shlex import quote
 from textwrap import indent
-from typing import TYPE_CHECKING, Annotated, TypeAlias
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument, Option
 
@@ -46,12 +46,12 @@ if TYPE_CHECKING:
 PRICE = "What 30 days cost, in any currency, as EUR:cru=3,mru=2,hru=0.05,sru=0.1 (a core, a GiB of memory, of hard \
 disk, of SSD). What you leave out is free. Reservations cost the first price."
 WALLET = "Where to pay, as customers should read it; they see the first one."
-Prices: TypeAlias = Annotated[list[str] | None, Option(metavar="PRICE", help=PRICE)]
-Wallets: TypeAlias = Annotated[list[str] | None, Option("--wallet", metavar="TEXT", help=WALLET)]
+Prices = Annotated[list[str] | None, Option(metavar="PRICE", help=PRICE)]
+Wallets = Annotated[list[str] | None, Option("--wallet", metavar="TEXT", help=WALLET)]
 CONTACT = "How customers reach you, such as a mail address or a phone number."
-Contact: TypeAlias = Annotated[str | None, Option(metavar="TEXT", help=CONTACT)]
+Contact = Annotated[str | None, Option(metavar="TEXT", help=CONTACT)]
 GRACE = "How long an expired reservation keeps its data, as 7d (the default); 0 deletes it at once."
-Grace: TypeAlias = Annotated[str, Option(metavar="TIME", help=GRACE)]
+Grace = Annotated[str, Option(metavar="TIME", help=GRACE)]
 Iban = Annotated[str, Option("--iban", metavar="IBAN", help="Where to pay, in place of --wallet; it gives QR codes.")]
 Holder = Annotated[str, Option(metavar="NAME", help="The holder of that account, as your bank has the name.")]
 Farm = Annotated[str, Argument(metavar="ID|NAME", help="The farm's id or name.")]

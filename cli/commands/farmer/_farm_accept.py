@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, TypeAlias, TypedDict
+from typing import TYPE_CHECKING, Annotated, TypedDict
 
 from typer import Option
 
@@ -27,12 +27,12 @@ NO_ACCEPT = "Undo --accept for a customer, or for everybody; can be repeated."
 _LIMIT = "With --accept everybody: {}; none removes the limit."
 _DISK = _LIMIT.format("the disk space of one customer, as 50GiB")
 _TIME = _LIMIT.format("how far ahead a reservation can end, as 7d")
-NoAccept: TypeAlias = Annotated[list[str] | None, Option("--no-accept", metavar="TID|NAME", help=NO_ACCEPT)]
+NoAccept = Annotated[list[str] | None, Option("--no-accept", metavar="TID|NAME", help=NO_ACCEPT)]
 CREDIT = "What a trusted customer can owe you; none removes the limit."
 PREPAID = "Offer balances: what a customer's deposits cover starts without your confirmation."
 REFUSE = "A customer who can no longer order, extend or enlarge anything here; can be repeated."
-Refuse: TypeAlias = Annotated[list[str] | None, Option(metavar="TID|NAME", help=REFUSE)]
-NoRefuse: TypeAlias = Annotated[list[str] | None, Option("--no-refuse", metavar="TID|NAME", help="Undo --refuse.")]
+Refuse = Annotated[list[str] | None, Option(metavar="TID|NAME", help=REFUSE)]
+NoRefuse = Annotated[list[str] | None, Option("--no-refuse", metavar="TID|NAME", help="Undo --refuse.")]
 
 _NO_LIMIT = frozenset({"none", "no", "unlimited", "0"})
 

@@ -9,7 +9,7 @@ from typing import Any
 from ....common.amounts import moment_in
 from ....common.words import DAY, count
 from ....errors import InputError, printable
-from ..._text import NOT_SET, Column, Row
+from ..._text import NOT_SET, Column
 
 _SUMS = ("received", "returned", "earned", "owed", "credit")
 _NUMBERS = ("payments", "amount", *_SUMS)
@@ -19,7 +19,7 @@ _MONTH = re.compile(r"(?P<year>[0-9]{4})[-/.](?P<month>[0-9]{1,2})|(?P<first>[0-
 _NAMED_MONTH = re.compile(r"[a-z]{3,}\.?\s*[0-9]{4}", re.IGNORECASE)
 
 
-def columns_of(texts: Mapping[str, Callable[[Row], str]], *, as_csv: bool) -> list[Column[Row]]:
+def columns_of[Row](texts: Mapping[str, Callable[[Row], str]], *, as_csv: bool) -> list[Column[Row]]:
     """Return the columns of a table of `Earnings`. CSV has more columns than a terminal."""
     shown = ((title, text) for title, text in texts.items() if as_csv or title not in _ONLY_IN_CSV)
     return [Column(title, text, right=title in _NUMBERS, folds=title == "customer") for title, text in shown]

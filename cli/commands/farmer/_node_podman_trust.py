@@ -1,7 +1,5 @@
 """``workloadmanager node podman`` and ``trust``, with which root looks after the node of this machine."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

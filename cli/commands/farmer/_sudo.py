@@ -1,7 +1,5 @@
 """For the commands that need root: the line to type with sudo, and the files of the person who typed it."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import sys

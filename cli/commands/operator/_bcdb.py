@@ -48,7 +48,7 @@ def check(session: Session) -> None:
         raise typer.Exit(REFUSED)
 
 
-def _check_books(store: "bcdb.Store") -> list[str]:
+def _check_books(store: bcdb.Store) -> list[str]:
     registry = schema.Registry()
     registry.add_folder(models.FOLDER)
     with store.read() as reader:

@@ -132,7 +132,7 @@ def _run(code: str, names: dict[str, Any], source: str, *, show_last: bool) -> i
             return error.code or 0
         sys.stderr.write(f"{error.code}\n")
         return REFUSED
-    except (BrokenPipeError, KeyboardInterrupt):
+    except BrokenPipeError, KeyboardInterrupt:
         raise
     except Exception as error:  # noqa: BLE001 - the user's code can raise anything
         frames = error.__traceback__
@@ -191,7 +191,7 @@ def _awaits(line: str, flags: int) -> bool:
     """Return whether a line awaits something, and so needs an event loop."""
     try:
         code = compile(line, "<stdin>", "exec", flags=flags, dont_inherit=True)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return False
     return bool(code.co_flags & inspect.CO_COROUTINE)
 

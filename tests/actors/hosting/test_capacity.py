@@ -1,7 +1,5 @@
 """What reservations keep on their nodes, and what no node has capacity for."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``workloadmanager doctor`` and ``metrics``: each trouble is made for real, and found with what to do about it."""
 
-from __future__ import annotations
-
 import os
 import resource
 import signal

@@ -108,7 +108,7 @@ def is_frozen(here):
 def lets_in(here, *arguments, **more):
     try:
         log_in(here, *arguments, **more).close()
-    except (PermissionDenied, Unavailable):
+    except PermissionDenied, Unavailable:
         return False
     return True
 

@@ -64,8 +64,7 @@ def locate(folder, content):
 @pytest.mark.parametrize("path", ["{number}/layer.tar", "{hash}.tar", "blobs/sha256/{hash}"])
 def test_the_digest_of_an_image_depends_on_no_builder_no_compression_and_no_version_of_this_program(path):
     images = [
-        save_image(b"base", b"code", compress=compress, path=path)
-        for compress in (bytes, gzip.compress, zstd.compress)
+        save_image(b"base", b"code", compress=compress, path=path) for compress in (bytes, gzip.compress, zstd.compress)
     ]
     digests = {image.manifest.digest for image in images}
     assert digests == {"sha256:60182ae88b307cce6a6247cde64e16048c40e3167bc95e50ebd07582a8fde6b9"}

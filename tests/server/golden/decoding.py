@@ -4,8 +4,6 @@ A field's type takes a JSON value as Python's ``json`` reads it and returns what
 `Refused`. In every type but a date, null is the zero value.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import ipaddress

@@ -1,7 +1,5 @@
 """What is decoded of each document at each epoch: the fields that the client knows, and the type of each."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from . import decoding

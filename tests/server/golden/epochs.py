@@ -1,7 +1,5 @@
 """The five dates at which the nodes' client was looked at, and what differs between them on the wire."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 

@@ -1,7 +1,5 @@
 """The Redis protocol as the nodes' client wrote and read it: version 2, by hand, so that every byte is seen."""
 
-from __future__ import annotations
-
 import json
 import socket
 from typing import Any, NamedTuple

@@ -8,8 +8,6 @@ The images lack what no test runs, such as manuals, Perl and PostgreSQL's compil
 each test.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import os

@@ -4,8 +4,6 @@ Each computer has its own network, processes, mounts and ``/run``, and shares th
 several tests can run at once, a computer can lose its power, and nothing of it outlives the test.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

@@ -1,7 +1,5 @@
 """Container images as registries hold them, and small ones of busybox that take no time to make."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

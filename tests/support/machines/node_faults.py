@@ -1,7 +1,5 @@
 """Faults of a machine for tests with real nodes: programs that fail or hang, and an agent that is killed."""
 
-from __future__ import annotations
-
 import shutil
 
 from support.machines.nodes import RealNode

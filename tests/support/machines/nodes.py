@@ -3,8 +3,6 @@
 ``TEST_PODMAN=FOLDER`` takes podman, conmon and runc from ``FOLDER/bin``, such as conda-forge's.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -3,8 +3,6 @@
 All of it runs in the `Internet` of a test, which has no way out. So nothing can ask a public authority.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

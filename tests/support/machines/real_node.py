@@ -1,7 +1,5 @@
 """A grid for tests: a workload manager, real nodes that poll it, a registry, and a customer's computer."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import shlex

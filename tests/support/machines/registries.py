@@ -1,7 +1,5 @@
 """Image registries in the internet of a test: Debian's ``docker-registry``, and one whose downloads can fail."""
 
-from __future__ import annotations
-
 import json
 import threading
 from base64 import b64encode

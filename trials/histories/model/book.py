@@ -1,7 +1,5 @@
 """A model of the server's data: registering, signing, reporting, lists and polls, in plain dictionaries."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What each caller may do and see, written from ``docs/reference/access.md``."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from histories.model.intents import Deleted, Report, Retry, Return

@@ -1,7 +1,5 @@
 """The calls that the histories make, as the model reads them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

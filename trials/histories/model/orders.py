@@ -3,8 +3,6 @@
 All data is immutable, and can be the key of a dictionary.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 

@@ -4,8 +4,6 @@ All data is immutable: `happen` takes a reservation and an event, and returns th
 the model for the state machine, and the sequential specification for concurrent calls.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from histories.model import running

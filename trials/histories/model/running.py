@@ -1,7 +1,5 @@
 """The second implementation of the rules for running reservations, written from ``docs/paying.md``."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from histories.model.orders import (

@@ -9,8 +9,6 @@ The clock moves during calls. The result of a call can be that of any second bet
 that has passed is stored at any later time, or never, but it always counts (``docs/reference/states.md``, "Deadlines").
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from histories.linearizing import UNKNOWN

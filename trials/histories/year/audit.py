@@ -1,7 +1,5 @@
 """Compares what the manager says with the books of the trial."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from dataclasses import replace

@@ -3,8 +3,6 @@
 They are told what people and nodes did, and when by the time that deadlines follow. Amounts are exact fractions.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import InitVar, dataclass, field
 from fractions import Fraction
@@ -34,7 +32,7 @@ class Share(NamedTuple):
     @property
     def monthly(self):
         """Its price for 30 days; None if the farm has no prices."""
-        return None if self.prices is None else sum(map(Fraction.__mul__, self.prices, self.room))
+        return None if self.prices is None else sum(map(Fraction.__mul__, self.prices, self.room, strict=False))
 
 
 @dataclass

@@ -1,7 +1,5 @@
 """How customers, co-signers and farmers change what runs. What the manager takes goes into the books."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Compares suspensions, resumptions and the times of grace with the books of the trial."""
 
-from __future__ import annotations
-
 from histories.year.times import HOUR
 
 

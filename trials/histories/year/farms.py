@@ -1,7 +1,5 @@
 """Farms whose prices, accounts and rules change, and their machines."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field
 from fractions import Fraction

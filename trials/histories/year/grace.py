@@ -1,7 +1,5 @@
 """The books of grace periods, written from ``docs/paying.md`` and not from the code that they check."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from histories.year.texts import Box, of_kind

@@ -13,8 +13,6 @@ It knows by itself the true time, for how long the manager was off, who signed, 
 - whoever is named by ``reservations_attention`` can do what it says, and a new server would name the same.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from fractions import Fraction
 from random import Random

@@ -1,7 +1,5 @@
 """What customers, co-signers, farmers and the operator do with orders. What the manager takes goes into the books."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from fractions import Fraction
 from functools import partial

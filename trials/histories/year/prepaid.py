@@ -8,8 +8,6 @@ Its books are written from the manual, and count in cents. After each step, it c
 - an order runs until it is deleted or its paid time is over, and the farms have earned what was deposited.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """The books of revisions, written from ``docs/deploy.md`` and not from the code that they check."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import dataclass, field
 
@@ -74,7 +72,7 @@ class Changes:
         prices = shares[0].prices and tuple(
             sum(each.prices[at] * each.room[at] for each in shares) / (room[at] or 1) for at in range(len(room))
         )
-        return shares[0]._replace(prices=prices, room=tuple(map(min, room, size)))
+        return shares[0]._replace(prices=prices, room=tuple(map(min, room, size, strict=False)))
 
     def touched(self, revision):
         """Return the workloads that a revision adds, changes or removes, by their ids."""

@@ -1,7 +1,5 @@
 """Compares the versions, disks and room that the manager hands out and shows with the books of the trial."""
 
-from __future__ import annotations
-
 from histories.year.texts import Box, Disk, fields_of, of_kind, total
 from histories.year.times import DAY
 
@@ -103,7 +101,7 @@ class Running:
                 (rooms if is_held and not self.times.behind else unsure).append(changes.room(node))
             elif order.is_live(node):
                 rooms.append(changes.room(node))
-                is_covered = all(map(int.__le__, changes.size(node), changes.room(node)))
+                is_covered = all(map(int.__le__, changes.size(node), changes.room(node), strict=False))
                 assert is_covered, f"more runs on {node} than its farmer has confirmed: {order}"
         (found,) = (each.reserved for each in year.world.call("nodes_find").nodes if each.node_id == node)
         reserved = found.millicores, found.memory, found.hdd, found.ssd

@@ -1,7 +1,5 @@
 """What an order consists of, how its text is written, and how people edit it."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 NOTHING = (0, 0, 0, 0)

@@ -41,7 +41,7 @@ class Unit:
         try:
             pid = self.pid_file.read_text()
             return int(pid) if ") Z " not in Path("/proc", pid, "stat").read_text() else None
-        except (FileNotFoundError, ProcessLookupError):  # it can end at any moment
+        except FileNotFoundError, ProcessLookupError:  # it can end at any moment
             return None
 
     def load(self):
