@@ -48,7 +48,7 @@ class Bot:
         return answer["value"]
 
     def start(self):
-        self.run(read_block(self.way, "python")[0])
+        self.run("\n".join(read_block(self.way, "python")[:-2]))
         assert self.run("value = server.started")
 
     def stop(self):

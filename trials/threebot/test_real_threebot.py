@@ -162,7 +162,7 @@ class BothWays:
         with workloadmanager.start(bot.store) as manager:
             order = manager.reservation_register(write_order())
         serve()
-        bot.run("\n".join(read_block(bot.way, "python")[1:]))
+        bot.run("\n".join(read_block(bot.way, "python")[-2:]))
         assert bot.run(f"value = actor.reservation_get({order.id}).error_type.name") == "PERMISSION_ERROR"
         expect_refusal(bot, "^403: .*a 3Bot cannot log in; its owner can admit guests")
         expect_refusal(bot, "^403", "workloads_list", node_id=ALICE.node.node_id)
@@ -291,7 +291,7 @@ class TestBeside(BothWays):
     def test_the_folder_for_the_other_way_is_refused_with_advice(self, bot):
         bot.add()  # from now on, this Python finds the clone, which is too new for it
         with pytest.raises(ShellError, match="Inside the 3Bot"):
-            bot.run(read_block("inside", "python")[1])
+            bot.run(read_block("inside", "python")[-2])
         assert "workloads" not in bot.run("value = server.packages.list_all()")
 
 
