@@ -11,7 +11,6 @@ import os
 import re
 import shlex
 import sys
-import unicodedata
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from io import StringIO
 from itertools import zip_longest
@@ -180,8 +179,9 @@ def _width(text: str) -> int:
     """Return the width of a text on a terminal, where some characters take two columns or none."""
     if text.isascii():
         return len(text)
-    shown = (each for each in text if unicodedata.category(each) not in ("Mn", "Me", "Cf"))
-    return sum(1 + (unicodedata.east_asian_width(each) in "WF") for each in shown)
+    from rich.cells import cell_len  # slow to load
+
+    return cell_len(text)
 
 
 def time_text(seconds: int) -> str:
