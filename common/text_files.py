@@ -41,16 +41,12 @@ def text_of(data: bytes, source: str) -> str:
 
     Errors name the ``source``. Other encodings are not guessed, as the same bytes are other letters in each.
     """
-    encoding = detect_encoding(data)  # by the first bytes, which are a byte-order mark or ASCII
     try:
-        text = data.decode(encoding)
+        return io.TextIOWrapper(io.BytesIO(data), detect_encoding(data)).read()
     except UnicodeDecodeError as error:
-        if not encoding.startswith("utf-8") or b"\0" in data:
-            raise InputError.of([Problem("is not a text, or is incomplete", source=source)]) from None
-        line = error.object.count(b"\n", 0, error.start) + 1  # `object` has no byte-order mark
+        line = error.object.count(b"\n", 0, error.start) + 1
         message = "is not UTF-8; save it as UTF-8, not in an older encoding such as Windows-1252"
         raise InputError.of([Problem(message, source=source, line=line)]) from None
-    return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
 def unseen_near(text: str, line: int) -> str:

@@ -62,7 +62,7 @@ def test_a_file_that_is_no_reservation_is_refused(cli, grid, text, said):
     assert (finished.status, finished.err.count("\n")) == (1, 1)
     assert finished.err.startswith(f"workloadmanager: {said}")
     (grid / "r.json").write_bytes(b"\xff\xfe\x00")
-    assert cli("reservation", "register", "r.json").err == "workloadmanager: r.json: is not a text, or is incomplete\n"
+    assert "r.json:1: is not UTF-8" in cli("reservation", "register", "r.json").err
     assert cli("reservation", "register", "no.json").err.startswith("workloadmanager: there is no file no.json\n")
 
 
