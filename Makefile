@@ -248,4 +248,4 @@ KERNEL_STORY := trials/machine/test_machine_kernel.py
 NEWEST_STORY := trials/machine/test_machine_newest.py
 
 $(BIN)/python:
-	$(or $(PYTHON),$(error Python 3.14 or newer was not found; name it: make PYTHON=/path/to/python)) -m venv $(VENV)
+	$(or $(PYTHON),$(error Python 3.14 or newer was not found. Get it with `uv python install 3.15`$(comma) or name yours: make PYTHON=/path/to/python)) -m venv $(VENV)

@@ -154,7 +154,7 @@ class InputError(WorkloadManagerError):
             (only,) = all_problems
             message = f"{only.place}: {only.message}" if only.place else only.message
             return cls(message, path=only.path, call=call, errors=all_problems, next_step=only.next_step)
-        listed = all_problems[:_MAX_PROBLEMS]  # released programs match the two messages below
+        listed = all_problems[:_MAX_PROBLEMS]
         if listed != all_problems:
             listed += (Problem(f"these are the first {_MAX_PROBLEMS} of {len(all_problems):,} mistakes"),)
         return cls(f"{len(all_problems):,} mistakes: {'; '.join(map(str, listed))}", call=call, errors=listed)

@@ -7,27 +7,26 @@ A node runs it before it starts a container, so it imports little.
 import base64
 import json
 import re
-import ssl
 import sys
 from collections.abc import Mapping
 from contextlib import closing, suppress
 from http import HTTPStatus
-from http.client import HTTPConnection, HTTPResponse
-from io import BytesIO
 from ipaddress import ip_address
 from types import SimpleNamespace
 from typing import Any, NamedTuple, Protocol
-from urllib.error import HTTPError
-from urllib.parse import urlencode, urlsplit
-from urllib.request import HTTPHandler, HTTPRedirectHandler, HTTPSHandler, ProxyHandler, Request, build_opener
-from urllib.response import addinfourl
+from urllib.parse import unquote, urlencode, urljoin, urlsplit
+from urllib.request import getproxies, proxy_bypass
 
-from .common.root_certificates import find_fallback_file
+import urllib3
+
+from .common.tls import make_client_context
 
 __all__: list[str] = []  # nothing here is for other programs
 
 _TIMEOUT = 5.0  # seconds of silence
 _MAX_RESPONSE_BYTES = 4 * 2**20
+_MAX_REDIRECTS = 10
+_RETRIES = urllib3.Retry(connect=0, read=1, other=0, respect_retry_after_header=False)  # a kept connection can end
 _MANIFESTS = (
     "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, "
     "application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json"
@@ -42,6 +41,15 @@ class Login(Protocol):
 
     @property
     def password(self) -> str: ...
+
+
+class RegistryError(OSError):
+    """A registry has not answered, or has answered with the HTTP ``status`` of an error."""
+
+    def __init__(self, message: str, status: int = 0, challenge: str = "") -> None:
+        super().__init__(message)
+        self.status = status
+        self.challenge = challenge  # says how to log in
 
 
 class _Response(NamedTuple):
@@ -68,59 +76,17 @@ def _is_public(host: str) -> bool:
     return may_pull_from(host)
 
 
-class _KeptConnections(HTTPSHandler, HTTPHandler):
-    """Keeps one connection to each host. urllib would open one for each request, which takes two more round trips."""
-
-    def __init__(self) -> None:
-        roots = find_fallback_file()
-        super().__init__(context=ssl.create_default_context(cafile=roots) if roots else None)
-        self._connections: dict[tuple[str, str], HTTPConnection] = {}
-
-    def do_open(self, http_class: Any, req: Request, **options: Any) -> Any:  # noqa: ANN401 - as in urllib
-        """Send a request, and return its whole response. ``req.host`` is that of the proxy, if there is one."""
-        url = urlsplit(req.full_url)
-        headers = dict(req.header_items())
-        login = {}
-        has_tunnel = url.scheme == "https" and req.host != url.netloc
-        if has_tunnel and "Proxy-authorization" in headers:
-            login["Proxy-Authorization"] = headers.pop("Proxy-authorization")
-        if (url.scheme, url.netloc) not in self._connections:
-            self._connections[url.scheme, url.netloc] = http_class(req.host, timeout=_TIMEOUT, **options)
-            if has_tunnel:
-                self._connections[url.scheme, url.netloc].set_tunnel(url.netloc, headers=login)
-        connection = self._connections[url.scheme, url.netloc]
-        try:
-            response = _exchange(connection, req, headers)
-            whole: Any = addinfourl(BytesIO(response.read(_MAX_RESPONSE_BYTES)), response.headers, req.full_url)
-        except BaseException:
-            connection.close()
-            raise
-        if not response.isclosed():  # the rest of it is in the way of the next one
-            response.close()
-            connection.close()
-        whole.code = response.status
-        whole.msg = response.reason
-        return whole
-
-    def close(self) -> None:
-        for connection in self._connections.values():
-            connection.close()
+def _make_pool(proxy: str) -> urllib3.PoolManager:
+    """Return the connections through a proxy, or the direct ones."""
+    options: dict[str, Any] = {"ssl_context": make_client_context(), "timeout": _TIMEOUT, "retries": _RETRIES}
+    if not proxy:
+        return urllib3.PoolManager(**options)
+    url = urllib3.util.parse_url(proxy)
+    login = urllib3.make_headers(proxy_basic_auth=url.auth and unquote(url.auth))
+    return urllib3.ProxyManager(f"{url.scheme or 'http'}://{url.netloc}", proxy_headers=login, **options)
 
 
-def _exchange(connection: HTTPConnection, request: Request, headers: Mapping[str, str]) -> HTTPResponse:
-    """Send a request. If the other side has closed a kept connection meanwhile, send it again on a new one."""
-    is_kept = connection.sock is not None
-    try:
-        connection.request(request.get_method(), request.selector, headers=headers)
-        return connection.getresponse()
-    except ConnectionError, ssl.SSLEOFError:
-        if not is_kept:
-            raise
-    connection.close()
-    return _exchange(connection, request, headers)
-
-
-class Repository(HTTPRedirectHandler):
+class Repository:
     """A repository at a registry. It authenticates when it is challenged."""
 
     def __init__(self, origin: str, name: str, login: Login | None) -> None:
@@ -129,12 +95,13 @@ class Repository(HTTPRedirectHandler):
         self._authorization = ""
         pair = f"{login.username}:{login.password}" if login else ""
         self._basic = pair and f"Basic {base64.b64encode(pair.encode()).decode()}"
-        self._connections = _KeptConnections()
-        self._opener = build_opener(self, self._connections, ProxyHandler({} if _is_loopback(origin) else None))
+        self._proxies = {} if _is_loopback(origin) else getproxies()
+        self._pools: dict[str, urllib3.PoolManager] = {}  # by proxy
 
     def close(self) -> None:
         """Close its connections."""
-        self._connections.close()
+        for pool in self._pools.values():
+            pool.clear()
 
     def read(self, path: str) -> Any:  # noqa: ANN401 - plain data
         """Return a JSON document."""
@@ -148,10 +115,10 @@ class Repository(HTTPRedirectHandler):
         url = f"{self._origin}/v2/{self._name}/{path}"
         try:
             return self._send(method, url, self._authorization)
-        except HTTPError as error:
-            if error.code != HTTPStatus.UNAUTHORIZED or self._authorization:
+        except RegistryError as error:
+            if error.status != HTTPStatus.UNAUTHORIZED or self._authorization:
                 raise
-            self._authorization = self._log_in(error.headers.get("WWW-Authenticate", ""))
+            self._authorization = self._log_in(error.challenge)
             if not self._authorization:
                 raise
         return self._send(method, url, self._authorization)
@@ -167,20 +134,33 @@ class Repository(HTTPRedirectHandler):
         return f"Bearer {reply.get('token') or reply['access_token']}"
 
     def _send(self, method: str, url: str, authorization: str) -> _Response:
-        headers = {"Accept": _MANIFESTS, "User-Agent": "workloadmanager"}
-        request = Request(self._checked(url), headers=headers, method=method)  # noqa: S310 - the URL is checked
-        if authorization:
-            request.add_unredirected_header("Authorization", authorization)
-        try:
-            with self._opener.open(request) as response:
-                return _Response(response.read(), response.headers.get("Docker-Content-Digest", ""))
-        except HTTPError as error:
-            error.close()
-            raise
+        """Send a request. Follow redirects without the login, as to the storage of a registry."""
+        for _ in range(_MAX_REDIRECTS):
+            response, body = self._exchange(method, self._checked(url), authorization)
+            if location := response.get_redirect_location():
+                url = urljoin(url, location)
+                authorization = ""
+            elif response.status >= HTTPStatus.MULTIPLE_CHOICES:
+                challenge = response.headers.get("WWW-Authenticate", "")
+                raise RegistryError(f"the registry answers with {response.status}", response.status, challenge)
+            else:
+                return _Response(body, response.headers.get("Docker-Content-Digest", ""))
+        raise RegistryError("the registry redirects without end")
 
-    def redirect_request(self, req: Request, fp: Any, code: int, msg: str, headers: Any, newurl: str) -> Request | None:  # noqa: ANN401
-        """Follow a redirect, as to the storage of a registry."""
-        return super().redirect_request(req, fp, code, msg, headers, self._checked(newurl))
+    def _exchange(self, method: str, url: str, authorization: str) -> tuple[urllib3.BaseHTTPResponse, bytes]:
+        parts = urlsplit(url)
+        proxy = "" if proxy_bypass(parts.netloc) else self._proxies.get(parts.scheme, "")
+        if proxy not in self._pools:
+            self._pools[proxy] = _make_pool(proxy)
+        headers = {"Accept": _MANIFESTS, "User-Agent": "workloadmanager"}
+        if authorization:
+            headers["Authorization"] = authorization
+        try:
+            response = self._pools[proxy].request(method, url, headers=headers, redirect=False, preload_content=False)
+            with response:  # this closes the connection if a part of the response is left
+                return response, response.read(_MAX_RESPONSE_BYTES, decode_content=False)
+        except urllib3.exceptions.HTTPError as error:
+            raise RegistryError(str(error)) from error
 
     def _checked(self, url: str) -> str:
         """Refuse a URL from the registry unless it has the same origin, or is public HTTPS. This prevents SSRF."""

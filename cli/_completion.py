@@ -118,10 +118,9 @@ def _walk(command: Any, words: list[str]) -> tuple[Any, dict[str, str], Any]:  #
 
 def _values(parameter: Any, typed: str, given: Mapping[str, str]) -> Items | None:  # noqa: ANN401 - as above
     """Return the possible values of a parameter; None for files."""
-    is_new = hasattr(parameter, "type_descriptor")  # since typer 0.29
-    kind = parameter.type_descriptor.annotation if is_new else parameter.type
+    kind = parameter.type_descriptor.annotation
     kind = (*get_args(kind), kind)[0]  # of the items of a list
-    if choices := getattr(kind, "choices", None) or getattr(kind, "__members__", None):
+    if choices := getattr(kind, "__members__", None):
         return [(str(choice), "") for choice in choices]
     metavar = str(parameter.metavar).strip("[]")
     metavar = parameter.name.upper() if metavar == "ID" else metavar

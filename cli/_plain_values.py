@@ -8,7 +8,7 @@ from typing import Any
 def skip_needless_checks(parameters: Sequence[Any], hints: Mapping[str, object]) -> None:
     """Let the parameters of a command check only the other values. ``hints`` has their types by name."""
     for parameter in parameters:
-        if hasattr(parameter, "get_runtime_param") and not parameter.callback:  # older versions need no pydantic
+        if not parameter.callback:
             parameter.process_value = partial(_process_value, parameter, hints[parameter.name])
 
 

@@ -79,7 +79,7 @@ def size(amount: float, unit: str) -> str:
     return f"{round(left, 1):g} {units[index]}" if unit else str(amount)
 
 
-def format_bytes(amount: int) -> str:
+def format_bytes(amount: float) -> str:
     """Return a size of data, as ``12 KiB`` or ``1.5 GiB``."""
     return size(amount / 2**20, "MiB") if amount >= 2**20 else f"{ceil(amount / 1024)} KiB"
 

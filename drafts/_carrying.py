@@ -186,7 +186,7 @@ def _choose_record(service: Service, new: Entry, versions: list[Entry]) -> Build
         fixed_code=tuple(service.fixed_code),
         has_policies=True,
         default_modes=_list_default_modes(service, new),
-        copied_folders=tuple(service.copied_folders) if has_writable_copies else None,
+        copied_folders=() if has_writable_copies else None,
     )
 
 

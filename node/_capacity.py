@@ -4,9 +4,10 @@ import os
 from pathlib import Path
 from shutil import disk_usage
 
+from ..common.amounts import bytes_in
 from ..errors import InputError
 from .system._cgroup import container_memory
-from .system._loop_disks import GIB, parse_size
+from .system._loop_disks import GIB
 from .system._podman_storage import default_image_space, share_for_images, usable_disk
 from .system._pool import Pool
 
@@ -22,7 +23,7 @@ def capacity_of(folder: Path, image_space: str = "", overcommit: int = 1) -> dic
     """
     usable = usable_disk(folder)
     allocated = sum(file.stat().st_size for file in folder.glob("podman/images.img"))
-    if image_space and parse_size(image_space) > max(usable, allocated):
+    if image_space and bytes_in(image_space) > max(usable, allocated):
         raise InputError(f"is more than the {usable // GIB} GiB that the disk has for the node", path="--image-space")
     return measure_capacity(folder, image_space, overcommit)
 
@@ -31,7 +32,7 @@ def measure_capacity(folder: Path, image_space: str, overcommit: int) -> dict[st
     """Return the same as `capacity_of`, even if other files have left no room for the images."""
     cores = (os.cpu_count() or 1) * overcommit
     memory = container_memory() * overcommit // GIB
-    images = parse_size(image_space) if image_space else default_image_space(folder)
+    images = bytes_in(image_space) if image_space else default_image_space(folder)
     disk = (Pool(folder).size or usable_disk(folder) - images) // GIB
     kind = "hru" if _is_hard_disk(folder) else "sru"
     return {"cru": cores, "mru": memory, "hru": 0, "sru": 0, kind: max(disk, 0)}
@@ -40,7 +41,7 @@ def measure_capacity(folder: Path, image_space: str, overcommit: int) -> dict[st
 def default_pool_size(folder: Path, image_space: str) -> str:
     """Return the size of a pool that takes most of the free disk; empty if that is too small."""
     usable = usable_disk(folder)
-    images = parse_size(image_space) if image_space else share_for_images(usable)
+    images = bytes_in(image_space) if image_space else share_for_images(usable)
     gibibytes = (usable - images - _SPARE_DISK) // GIB
     return f"{gibibytes}GiB" if gibibytes > 0 else ""
 
@@ -49,11 +50,11 @@ def check_pool_size(folder: Path, size: str, image_space: str) -> None:
     """Refuse to create or enlarge a pool that would leave no room for the machine and for images."""
     present = Pool(folder).size
     allocated = sum(file.stat().st_size for file in folder.glob("podman/images.img"))
-    images = max(parse_size(image_space or "1G"), allocated)
+    images = max(bytes_in(image_space or "1G"), allocated)
     disks = sum(file.stat().st_size for file in folder.glob("workloads/*/disk.img"))
     unfinished = sum(file.stat().st_size for file in folder.glob("pool.new"))
     largest = present + max(usable_disk(folder) + unfinished - images - disks, 0)
-    if parse_size(size) > largest:
+    if bytes_in(size) > largest:
         raise InputError(f"is more than the {largest // GIB} GiB that the disk has for a pool", path="--pool")
 
 

@@ -147,7 +147,10 @@ def main() -> int:
     """Write the pages, or check that they are up to date."""
     contents = (
         list_modules("Most programs need only these modules:", FOR_PROGRAMS),
-        list_modules("The others are building blocks. `python -m pydoc MODULE` explains their names:", BUILDING_BLOCKS),
+        list_modules(
+            "The others are building blocks. Of their names, only those that this manual shows are public:",
+            BUILDING_BLOCKS,
+        ),
     )
     pages = {
         FOLDER / "python-names.md": "\n".join((HEAD, *contents, *map(section, FOR_PROGRAMS))),

@@ -3,10 +3,10 @@
 import io
 import stat
 import tarfile
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Buffer, Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import nullcontext
 from pathlib import Path, PurePosixPath
-from typing import IO, Any
+from typing import IO
 
 from ...errors import Conflict, Unavailable, WorkloadManagerError, printable
 from ._database_logs import list_logs, read_status, refuse_lone_logs
@@ -174,9 +174,10 @@ class _Stream(io.RawIOBase):
         self._chunks = chunks
         self._rest = memoryview(b"")
 
-    def readinto(self, buffer: Any) -> int:  # noqa: ANN401 - the type of buffers has no name before Python 3.12
+    def readinto(self, buffer: Buffer) -> int:
         self._rest = self._rest or memoryview(next(self._chunks, b""))
-        piece = self._rest[: len(buffer)]
-        buffer[: len(piece)] = piece
+        target = memoryview(buffer)
+        piece = self._rest[: len(target)]
+        target[: len(piece)] = piece
         self._rest = self._rest[len(piece) :]
         return len(piece)

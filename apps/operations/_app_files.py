@@ -5,7 +5,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from shlex import quote
-from typing import TypeVar
 
 import msgspec
 
@@ -26,8 +25,6 @@ from ...signing import Key
 from .._routes import RemoteWorkload
 from .._tools import ask_node
 from ..local._files import File, read_project
-
-Answer = TypeVar("Answer")
 
 _MAX_NAMED = 8
 
@@ -91,7 +88,7 @@ class AppFiles:
         has_begun = self.base is not None and self.base.reply.reservation.next_action == "deploy"
         return not has_begun or (isinstance(error, NotFound) and bool(self._deployed.find_upload("", "", volume)))
 
-    def _ask(
+    def _ask[Answer](
         self,
         volume: str,
         tool: Callable[[bytes], ssh_protocol.Request],

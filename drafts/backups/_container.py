@@ -61,7 +61,7 @@ class Backups:
         if self.max_pause:
             settings["max_pause"] = self.max_pause
         if self.keep_days == DEFAULT_KEEP_DAYS:
-            settings.pop("keep_days", None)  # older nodes refuse the field, whatever its value
+            settings.pop("keep_days", None)  # nodes without the feature refuse the field
         elif self.keep_days:
             settings["keep_days"] = self.keep_days
         if self.memory:

@@ -6,16 +6,14 @@ import socket
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing, suppress
 from http import HTTPStatus
-from http.client import HTTPException
 from threading import Thread
 from time import monotonic
 from typing import Any, Literal, NamedTuple
-from urllib.error import HTTPError
 from urllib.parse import urlsplit
 from urllib.request import getproxies
 
 from ...common.platforms import name_platform
-from ...image_registry import Repository, api_origin
+from ...image_registry import RegistryError, Repository, api_origin
 from ...rules import IMAGE_NAME, RegistryLogin, registry_of
 from ..inputs._site_syntax import tcp_ports_in
 
@@ -54,7 +52,7 @@ def _within[Key, Value](seconds: float, function: Callable[[Key], Value], keys: 
     results: dict[Key, Value] = {}
 
     def run(key: Key) -> None:
-        with suppress(OSError, HTTPException, ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        with suppress(OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
             results[key] = function(key)
 
     threads = [Thread(target=run, args=(key,), daemon=True) for key in {*keys}]
@@ -86,10 +84,10 @@ def _answer(question: Question) -> Answer:
 def _look_up(repository: Repository, version: str, *, with_config: bool) -> Answer:
     try:
         manifest = repository.read(f"manifests/{version}")
-    except HTTPError as error:
-        if error.code in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
+    except RegistryError as error:
+        if error.status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
             return Answer("denied")
-        if error.code == HTTPStatus.NOT_FOUND:
+        if error.status == HTTPStatus.NOT_FOUND:
             return Answer("missing")
         raise
     platforms = _read_platforms(repository, manifest)
@@ -106,7 +104,7 @@ def _read_platforms(repository: Repository, manifest: Mapping[str, Any]) -> froz
     """Return the platforms for Linux that an index lists, or else the architecture in the settings of the image."""
     entries = [each.get("platform", {}) for each in manifest.get("manifests", ())]
     if "config" in manifest:
-        with suppress(OSError, HTTPException, ValueError):
+        with suppress(OSError, ValueError):
             entries = [repository.read(f"blobs/{manifest['config']['digest']}") | {"variant": ""}]
     return frozenset(
         name_platform(entry["architecture"], entry.get("variant") or "")

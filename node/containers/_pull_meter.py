@@ -7,12 +7,12 @@ request for that as another pull. If a podman draws other bars, the pull works a
 import re
 from typing import NamedTuple
 
+from ...common.amounts import bytes_in
 from ...rules import Pull, describe_pull
 
 UNPACKING = "unpacking the image {}"
 
-_MEBIBYTES = {"b": 2**-20, "KiB": 2**-10, "MiB": 1.0, "GiB": 2.0**10, "TiB": 2.0**20}
-_SIZE = rf"([0-9]+(?:\.[0-9]+)?) ?({'|'.join(_MEBIBYTES)})"
+_SIZE = r"([0-9]{1,15}(?:\.[0-9]{1,2})? ?(?:b|[KMGT]iB))"
 _BAR = re.compile(rf"Copying blob (\w+) \[[-=> ]*\] {_SIZE} / {_SIZE}")
 _END = re.compile(r"Copying blob (\w+) (?:done|skipped)")
 _MIN_TOTAL = 0.1  # MiB; less would be shown as 0
@@ -41,9 +41,8 @@ class PullMeter:
     def read_line(self, line: str) -> None:
         """Read a line of podman, such as ``Copying blob 546ceaff556a [===>------] 4.0MiB / 10.5MiB``."""
         if bar := _BAR.match(line):
-            digest, done, done_unit, total, total_unit = bar.groups()
-            size = float(total) * _MEBIBYTES[total_unit]
-            self._layers[digest] = _Layer(min(float(done) * _MEBIBYTES[done_unit], size), size)
+            done, total = (bytes_in(size) / 2**20 for size in (bar[2], bar[3]))
+            self._layers[bar[1]] = _Layer(min(done, total), total)
         elif (end := _END.match(line)) and (layer := self._layers.get(end[1])):
             self._layers[end[1]] = _Layer(layer.total, layer.total, is_complete=True)
 

@@ -11,8 +11,8 @@ from contextlib import ExitStack, contextmanager
 from functools import lru_cache
 from pathlib import Path
 from shutil import which
-from typing import NamedTuple
 
+from ...common.mounts import Mount, list_mounts
 from ...rules.validation._folders import IDS_REFUSED, NO_BINDFS, NO_FUSE, ROOT_REFUSED
 from ..containers._volume_populate import path_to
 from ..system._mounts import AT_FDCWD, RESOLVE_BENEATH, RESOLVE_NO_MAGICLINKS, RESOLVE_NO_SYMLINKS, open_path
@@ -21,27 +21,6 @@ from ..system._process import LIBC, run
 # With a later libfuse, bindfs hangs if it is mounted on its own source.
 _TRY_IDS = """mount --no-mtab --types tmpfs trial /run && mkdir /run/source /run/mirror &&
 bindfs --uid-offset="$0" /run/source /run/mirror && ! stat /run/mirror/."""
-
-
-class Mount(NamedTuple):
-    """A line of a ``mountinfo``."""
-
-    path: Path
-    kind: str
-    source: str
-    device: str  # identifies its file system while that is mounted anywhere
-    parent: int
-
-
-def list_mounts(process: Path = Path("/proc/self")) -> dict[int, Mount]:
-    """Return the mounts of a process by their ids."""
-    mounts = {}
-    for line in (process / "mountinfo").read_bytes().split(b"\n")[:-1]:
-        fields = os.fsdecode(line).split(" ")
-        path = re.sub(r"\\([0-7]{3})", lambda escape: chr(int(escape[1], 8)), fields[4])
-        kind, source, *_ = fields[fields.index("-") + 1 :]
-        mounts[int(fields[0])] = Mount(Path(path), kind, source, device=fields[2], parent=int(fields[1]))
-    return mounts
 
 
 def find_mount_at(path: Path, mounts: Mapping[int, Mount]) -> Mount:

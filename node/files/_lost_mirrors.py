@@ -11,10 +11,11 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from ...common.mounts import Mount, list_mounts
 from ..system._proc import find_proc_folder, open_pidfd, send_signal, wait_for_exit
 from ..system._workload import LocalWorkload
 from . import _mirror_keeper
-from ._file_systems import Mount, find_mount_at, list_mounts
+from ._file_systems import find_mount_at
 
 _STOP_TIMEOUT = 60.0  # seconds for the containers of a replaced mirror to be noticed, and to stop
 

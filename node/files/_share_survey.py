@@ -6,9 +6,10 @@ from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 
+from ...common.mounts import list_mounts
 from ...rules.validation._folders import ROOT_REFUSED
 from ..system._mounts import clone_mounts
-from ._file_systems import find_lack, find_write_obstacle, list_mountpoints_below, list_mounts, open_inside
+from ._file_systems import find_lack, find_write_obstacle, list_mountpoints_below, open_inside
 from ._owners import try_to_map
 
 _PATIENCE = 1.0  # seconds for which the agent waits for a survey

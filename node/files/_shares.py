@@ -30,7 +30,7 @@ def check_share(share: Path, node_folder: Path) -> None:
     label = printable(str(share))
     if not share.is_absolute() or ".." in share.parts or share.root != "/":
         raise InputError(f'"{label}" is not a plain absolute path, such as /srv/media', path="--share")
-    if danger := describe_danger(str(share), (str(node_folder.resolve()), sys.prefix)):
+    if danger := describe_danger(str(share), (str(node_folder.resolve()), sys.prefix, sys.base_prefix)):
         raise InputError(f"{label} {danger}; share a folder of data", path="--share")
 
 

@@ -21,7 +21,6 @@ from ._joining import join_folder
 from ._sent_files import SentFiles
 
 
-
 class FilledMounts:
     """The volumes of one version that get the project's files. ``options`` are unsealed; ``volumes`` are by id.
 

@@ -64,7 +64,7 @@ def stage(tree: Tree, path: str, chunks: Iterable[bytes], mode: int, owner: Owne
         owner = (like.st_uid, like.st_gid)
     try:
         tree.write(staged, chunks, mode, owner)
-    except (OSError, RuntimeError):
+    except OSError, RuntimeError:
         tree.remove(staged)
         raise
     return staged

@@ -99,7 +99,7 @@ class Tree:
                     self.remove_empty_folders(f"{path}/{inner}")
                 os.rmdir(name, dir_fd=folder)
 
-    def move(self, path: str, new_path: str, source: "Tree | None" = None) -> None:
+    def move(self, path: str, new_path: str, source: Tree | None = None) -> None:
         """Rename an entry of this tree, or of a ``source`` on the same file system. Missing folders are made."""
         try:
             self._rename(path, new_path, source or self)
@@ -107,7 +107,7 @@ class Tree:
             self.make_folders(posixpath.dirname(new_path))
             self._rename(path, new_path, source or self)
 
-    def _rename(self, path: str, new_path: str, source: "Tree") -> None:
+    def _rename(self, path: str, new_path: str, source: Tree) -> None:
         with source.open_parent(path) as (folder, name), self.open_parent(new_path) as (target, new_name):
             os.rename(name, new_name, src_dir_fd=folder, dst_dir_fd=target)
 

@@ -3,11 +3,12 @@
 The archive is untrusted. Before it reads a byte, it joins the container's cgroups, makes the container's root its own,
 and becomes the container's root user. So it reaches only what the container reaches, and needs nothing from the image.
 Its arguments are a `Step`, the /proc folder of the container, its root or one of its volumes, the target folder in
-that, and the folders of the cgroups.
+that, the container's mount points as JSON, and the folders of the cgroups.
 """
 
 import ctypes
 import errno
+import json
 import os
 import re
 import shutil
@@ -54,12 +55,6 @@ def _confine(process: Path, root: str, cgroups: list[str]) -> None:
     os.close(users)
     os.setgid(0)
     os.setuid(0)
-
-
-def _list_mountpoints(process: Path) -> set[Path]:
-    escaped = (line.split(b" ")[4] for line in (process / "mountinfo").read_bytes().split(b"\n") if line)
-    paths = (re.sub(rb"\\([0-7]{3})", lambda match: bytes([int(match[1], 8)]), path) for path in escaped)
-    return {Path(os.fsdecode(path)) for path in paths}
 
 
 def _check_kinds(members: Members) -> Members:
@@ -418,13 +413,12 @@ def _change(step: str, folder: Path, mountpoints: set[Path]) -> None:
     _sync_working_folder()
 
 
-def main(step: str, process: str, root: str, folder: str, *cgroups: str) -> str | None:
+def main(step: str, process: str, root: str, folder: str, mountpoints: str, *cgroups: str) -> str | None:
     """Do a step in a container, and return why that failed, if it did."""
     sys.setrecursionlimit(_MAX_RECURSION)
     try:
-        mountpoints = _list_mountpoints(Path(process))
         _confine(Path(process), root, list(cgroups))
-        carry_out(step, Path(folder), mountpoints)
+        carry_out(step, Path(folder), set(map(Path, json.loads(mountpoints))))
     except (OSError, ValueError, KeyError, OverflowError, RecursionError, tarfile.TarError) as error:
         return ": ".join([*getattr(error, "__notes__", ()), str(error)])
     return None

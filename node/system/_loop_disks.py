@@ -2,31 +2,22 @@
 
 import math
 import os
-import re
 import shutil
 import time
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from ...common.mounts import list_mounts
 from ._process import run
 
 GIB = 2**30
 _BYTES_PER_INODE = 16_384  # the default of ext4
 _HEADROOM = 1.25
-_UNITS = {"": 1, "K": 2**10, "M": 2**20, "G": GIB, "T": 2**40}
 _RESIZE_TIMEOUT = 3600.0  # seconds for e2fsck or resize2fs
 _RELEASE_TIMEOUT = 10.0  # seconds for the kernel to detach the loop device after the unmount
 _SAFE_FOR_DIRECT_IO = ("ext4", "xfs")  # btrfs and ZFS get wrong checksums if a page changes while it is written
 _SELINUX_LABEL = "context=system_u:object_r:container_file_t:s0"  # UIDs isolate customers, not labels
-
-
-def parse_size(size: str) -> int:
-    """Return the number of bytes in a size such as ``2G``."""
-    found = re.fullmatch(r"([0-9.]+) ?([KMGT]?)(?:I?B)?", size.upper())
-    if found is None:
-        raise ValueError(f"{size!r} is not a size such as 2G")
-    return int(float(found[1]) * _UNITS[found[2]])
 
 
 def make_traversable(folder: Path) -> Path:
@@ -194,6 +185,4 @@ def unmount(mountpoint: Path, *, lazy: bool = False) -> None:
 
 def _mounts_in(folder: Path) -> list[Path]:
     """Return the mount points at and below a folder, the latest first."""
-    fields = (line.split(b" ")[1] for line in reversed(Path("/proc/self/mounts").read_bytes().splitlines()))
-    names = (os.fsdecode(re.sub(rb"\\([0-7]{3})", lambda code: bytes([int(code[1], 8)]), each)) for each in fields)
-    return [Path(name) for name in names if f"{name}/".startswith(f"{folder}/")]
+    return [mount.path for mount in reversed(list_mounts().values()) if mount.path.is_relative_to(folder)]

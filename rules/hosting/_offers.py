@@ -169,7 +169,7 @@ def check_option_support(workloads: Sequence[WorkloadRef], nodes: Mapping[str, A
             yield Problem(f"on node {node_id!r} it cannot find containers by name; {advice}", ref.node_path(0))
 
 
-def is_outdated(node: "Availability | FoundNode") -> bool:
+def is_outdated(node: Availability | FoundNode) -> bool:
     """Return whether a node is too old for new orders.
 
     Nodes say no version up to 0.22, and those of other makers never do. The features of our releases tell them apart.

@@ -40,7 +40,7 @@ SOURCE_PREFIX = "FROM_"
 """What precedes the variables of the repository to restore from, as in ``FROM_RESTIC_PASSWORD``."""
 
 DAMAGED = "the repository is damaged"
-"""The words in a `BackupReport.failure` by which servers up to 0.20 know of `BackupReport.damage`."""
+"""The words in a `BackupReport.failure` that tell of damage."""
 REPAIRED = "it is repaired now"
 """The words that nodes add once new snapshots are whole again."""
 

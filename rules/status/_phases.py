@@ -1,7 +1,7 @@
 """The phase and the running revision of a workload (``docs/reference/lists.md``), and the damage of its backups.
 
-Nodes and servers up to 0.20 send no such fields. For those, this module derives them from the words of a message.
-No other module does that.
+The stored results of nodes up to 0.20 have no such fields. For those, this module derives them from the words of a
+message. No other module does that.
 """
 
 import re
@@ -12,7 +12,6 @@ from ..reservation._backups import DAMAGED, REPAIRED
 from ..reservation._options import ContainerReport
 from ..reservation._terms import Stage
 
-# Clients up to 0.20 match these words, so nodes go on writing them.
 LATE = "it is late: "
 RESTARTING = "its node is starting it again"
 NOT_HEALTHY = "its health check did not pass in"

@@ -5,7 +5,7 @@ from pathlib import PurePosixPath
 
 _OF_THE_SYSTEM = (
     *("/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/proc", "/run", "/sbin", "/snap", "/sys", "/usr"),
-    *("/var/backups", "/var/cache", "/var/lib", "/var/log", "/var/spool", "/opt/pipx"),
+    *("/var/backups", "/var/cache", "/var/lib", "/var/log", "/var/spool"),
 )
 
 MIRRORS_FEATURE = "mirrors"

@@ -68,7 +68,6 @@ def warnings_of(
     case: Case,
     others: Iterable[Case],
     *,
-    ran_before: bool = False,
     nodes: Mapping[str, Availability] = MappingProxyType({}),
     offline: Mapping[str, int] = MappingProxyType({}),
     wording: Wording = _PROTOCOL,
@@ -76,9 +75,9 @@ def warnings_of(
 ) -> list[str]:
     """Return warnings about what can lose a reservation's data, end it early, or has no effect.
 
-    ``others`` has the customer's reservations on the same nodes that are neither over nor being deleted. ``ran_before``
-    is whether nodes got it from version 0.1.0, with its end. ``nodes`` has the offers of its nodes, ``offline`` the
-    last poll of those that are offline. ``wording`` says what things are called. An overdue backup needs ``now``.
+    ``others`` has the customer's reservations on the same nodes that are neither over nor being deleted.
+    ``nodes`` has the offers of its nodes, ``offline`` the last poll of those that are offline. ``wording`` says what
+    things are called. An overdue backup needs ``now``.
     """
     if case.state > NextAction.deploy:
         return []
@@ -112,9 +111,6 @@ def warnings_of(
             f"it has held no capacity, names or ports since {wording.time(case.terms.holds_until)}, as it is unpaid: "
             "it can be signed only while they are free"
         )
-    if ran_before:
-        first_end = wording.time(case.reservation.data_reservation.expiration_reservation)
-        warnings.append(f"a {wording.noun('node')} of 2019 or 2020 deletes it at {first_end}, even if it is extended")
     return list(dict.fromkeys(warnings))
 
 

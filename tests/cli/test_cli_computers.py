@@ -4,10 +4,7 @@ import socket
 import subprocess
 import sys
 
-import certifi
 import pytest
-
-from workloadmanager.common.root_certificates import find_fallback_file
 
 RASPBERRY_PI = """
 import contextlib, mmap, sys, workloadmanager
@@ -32,14 +29,6 @@ def test_windows_is_told_to_use_wsl(cli, monkeypatch):
         patch.setattr(sys, "platform", "win32")
         done = cli("--help")
     assert (done.status, "WSL" in done.err) == (1, True)
-
-
-def test_only_a_python_without_root_certificates_gets_those_of_certifi(monkeypatch, tmp_path):
-    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "missing"))
-    monkeypatch.setenv("SSL_CERT_DIR", str(tmp_path))
-    assert find_fallback_file() is None
-    monkeypatch.setenv("SSL_CERT_DIR", str(tmp_path / "missing"))
-    assert find_fallback_file() == certifi.where()
 
 
 @pytest.mark.parametrize("command", ["ls", "doctor"])

@@ -8,6 +8,7 @@ import pytest
 from support.steps.commands import PROGRAM
 
 from workloadmanager.client import connect
+from workloadmanager.common.extras import INSTALL_ON_SERVER
 from workloadmanager.errors import InputError
 
 
@@ -40,11 +41,21 @@ def test_a_client_needs_no_extra(start):
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def test_an_installation_by_pipx_is_told_to_inject_the_libraries(cli, tmp_path, monkeypatch):
-    (tmp_path / "pipx_metadata.json").touch()
+@pytest.mark.parametrize("is_on_server", [False, True])
+def test_a_tool_of_uv_is_told_to_install_it_again_with_one_more_extra(cli, tmp_path, monkeypatch, is_on_server):
+    (tmp_path / "uv-receipt.toml").write_text('tool.requirements = [{name = "workloadmanager", extras = ["shell"]}]')
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    if is_on_server:
+        monkeypatch.setattr("workloadmanager.common.extras._SERVERS_FOLDER", str(tmp_path))
     monkeypatch.setitem(sys.modules, "uvloop", None)
-    assert f"pipx inject {tmp_path.name} 'dnspython" in cli("serve").err
+    advice = cli("serve").err.partition("which is not installed: ")[2]
+    assert advice.startswith(INSTALL_ON_SERVER.partition("'")[0] if is_on_server else "uv tool install ")
+    assert "'workloadmanager[shell,server] @ file://" in advice
+
+
+def test_the_manual_has_the_same_installation_for_servers_as_the_messages(repository):
+    for page in ("README.md", "docs/install.md"):
+        assert f"$ {INSTALL_ON_SERVER}\n" in (repository / page).read_text(encoding="utf-8")
 
 
 def test_a_client_without_redis_says_how_to_install_it(monkeypatch):

@@ -2,7 +2,6 @@
 
 import time
 from contextlib import ExitStack
-from datetime import UTC, datetime
 
 import pytest
 from support.revisions import App
@@ -122,22 +121,6 @@ def test_commands_name_a_jump_and_confirm_the_clock(grid, capsys):
     assert "they were 240 hours behind it" in capsys.readouterr().out
     assert main(["clock", "confirm", "--store", path]) == 0
     assert capsys.readouterr().out == "The clock is right.\n"
-
-
-def test_a_reservation_that_ran_before_the_manager_kept_the_time_ends_at_old_nodes_by_their_clocks(tmp_path):
-    """They got its end from version 0.1.0, so who extends it is warned. Other orders run on."""
-    with World(path=str(tmp_path / "store"), clock=Clock(int(time.time()) - 60)) as world:
-        old, new = (world.bring("deploy") for _ in range(2))
-        world.report(f"{old.id}-1", world.north)
-    with workloadmanager.start(world.path, packages=None) as manager:
-        manager.workloads_list(node_id=world.north.node_id)
-        manager.set_workload_result(global_workload_id=f"{new.id}-1", result=world.north.result())
-        warned, unaffected = (manager.reservation_get(reservation_id=one.id, status=True).status for one in (old, new))
-    end = datetime.fromtimestamp(old.data_reservation.expiration_reservation, UTC)
-    assert warned.warnings == [
-        f"a node of 2019 or 2020 deletes it at {end:%Y-%m-%d %H:%M:%S} UTC, even if it is extended"
-    ]
-    assert unaffected.warnings == []
 
 
 @pytest.mark.parametrize("is_off", [False, True])

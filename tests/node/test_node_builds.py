@@ -1,6 +1,7 @@
 """A customer's own code goes live: her podman builds and pushes it, and a real node runs it."""
 
 import json
+import sys
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,6 @@ from support.machines.joining import RentedServer
 from support.machines.node_grids import application, public_around
 from support.machines.nodes import PodmanHost
 from support.machines.registries import LOGIN, Registry
-from support.machines.releases import provide_debian_python
 from support.machines.terminals import Clone
 from support.waiting import until
 
@@ -212,9 +212,9 @@ def test_a_user_who_is_not_root_deploys_her_code(farm, builder):
         laptop.environment["CONTAINER_HOST"] = "unix:///run/podman.sock"
     laptop.run("install", "--directory", "--owner=ada", "/run/ada")
     # The Python of the tests may be in the home of root, which she cannot enter.
-    laptop.run("mount", "--mkdir", "--bind", Path(provide_debian_python()).parents[1], "/opt/python-of-ada")
-    laptop.run("mount", "--mkdir", "--bind", Path(workloadmanager.__file__).parent, "/opt/ada/workloadmanager")
-    python = "env XDG_RUNTIME_DIR=/run/ada PYTHONPATH=/opt/ada /opt/python-of-ada/bin/python"
+    laptop.run("mount", "--mkdir", "--bind", sys.base_prefix, "/opt/python-of-ada")
+    laptop.run("mount", "--mkdir", "--bind", Path(workloadmanager.__file__).parents[1], "/opt/ada")
+    python = "env XDG_RUNTIME_DIR=/run/ada PYTHONPATH=/opt/ada /opt/python-of-ada/bin/python3"
     as_ada = f"runuser -u ada -- {python} -m workloadmanager.cli"
     laptop.add_program("workloadmanager", f'exec {as_ada} "$@"')
     site = Clone(farm, laptop, builder, {"compose.yaml": "services: {web: {build: .}}", "Dockerfile": SITE})

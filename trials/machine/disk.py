@@ -1,8 +1,9 @@
 """The disk of a new Debian machine, which has all that its owner would download from the internet.
 
-That is a repository of Debian's packages, the wheels that the package needs, and this checkout as a git repository.
-The first use downloads the former two, and keeps them in `CACHE`. ``TEST_DEBIAN=12`` chooses the earlier release,
-and ``TEST_DEBIAN=testing`` the next one, with the systemd of 13, and without a kernel or Docker.
+That is a repository of Debian's packages, the wheels that the package needs, this computer's Python 3.15 in place of
+the one that uv downloads, and this checkout as a git repository. The first use keeps the former three in `CACHE`.
+``TEST_DEBIAN=12`` chooses the earlier release, and ``TEST_DEBIAN=testing`` the next one, with the systemd of 13, and
+without a kernel or Docker.
 """
 
 import fcntl
@@ -46,7 +47,6 @@ mmdebstrap --quiet --variant=important --dpkgopt=force-unsafe-io \
     {suite} root
 rm -f root/etc/apt/sources.list.d/*
 echo 'deb [trusted=yes] file:/srv/packages ./' > root/etc/apt/sources.list
-readlink root/usr/bin/python3 > python
 mke2fs -q -t ext4 -d root disk 40G
 rm -rf --one-file-system root
 """
@@ -62,13 +62,32 @@ mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io --include=apt-utils \
 mv root/srv/packages .
 rm -rf --one-file-system root
 """
-# Libraries need these only on an earlier Python, but pip evaluates that condition for the Python that runs it.
-_BACKPORTS = ("async-timeout", "backports.tarfile", "importlib-metadata", "typing-extensions")
 _DOWNLOAD_WHEELS = '"$0" -m pip download --quiet --only-binary :all: "$@"'
+# Libraries need the last four only on an earlier Python, but pip evaluates that condition for the Python that runs it.
+_BUILD_RELEASE = """
+git -C "$1" archive --prefix source/ "$2" | tar --extract
+"$0" -m pip wheel --quiet --no-deps ./source && rm -r source
+"$0" -m pip download --quiet --only-binary :all: --python-version "$3" "$(echo ./*.whl)[server,notify]" \
+    async-timeout backports.tarfile importlib-metadata typing-extensions
+"""
+# uv finds the archive by this list. The Python has to run from any folder, as those of uv and of conda do.
+_PACK_PYTHON = r"""
+tar --create --gzip --file python.tar.gz --directory "$1" --exclude 'site-packages/*' --exclude test \
+    --transform 's|^[.]|python|S' .
+"$1/bin/python3" -c '
+import json, sys
+version = dict(zip(("major", "minor", "patch"), sys.version_info), prerelease="", variant=None, sha256=None)
+kind = {"name": "cpython", "arch": {"family": "x86_64", "variant": None}, "os": "linux", "libc": "gnu"}
+print(json.dumps({"trial": version | kind | {"url": "file:///srv/python/python.tar.gz"}}))' > downloads.json
+"""
 _FILL = r"""
 mount --mkdir -o loop disk root
 cp --recursive "$2" root/srv/wheels
 printf '[global]\nno-index = true\nfind-links = /srv/wheels\n' > root/etc/pip.conf
+cp --recursive "$3" root/srv/python
+mkdir root/etc/uv
+printf 'no-index = true\nfind-links = ["/srv/wheels"]\npython-downloads-json-url = "/srv/python/downloads.json"\n' \
+    > root/etc/uv/uv.toml
 git init --quiet --bare root/srv/clone
 export GIT_DIR=$PWD/root/srv/clone GIT_WORK_TREE=$1 GIT_CONFIG_GLOBAL=/dev/null
 git -C "$1" add --all
@@ -81,18 +100,22 @@ umount root
 def make_disk(folder, files, release):
     """Put ``disk``, ``kernel`` and ``initrd`` into a new folder. The disk also gets some texts, by their paths."""
     system = _provide_system(release)
-    python = (system / "python").read_text().strip().removeprefix("python")
     run("cp", "--recursive", "--sparse=always", system, folder, timeout=_TIMEOUT)
     for path, text in files.items():
         file = folder / "files" / path.lstrip("/")
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text)
-    _run_script(_FILL, folder, REPOSITORY, _provide_wheels(python))
+    _run_script(_FILL, folder, REPOSITORY, _provide_wheels(), _provide_python())
 
 
 def provide_upgrade():
-    """Return the folders with what a machine downloads for Debian 13, by their paths on it."""
-    return {"/srv/packages": provide_folder(_DOWNLOAD_UPGRADE) / "packages", "/srv/wheels": _provide_wheels("3.13")}
+    """Return the folder with the packages that a machine downloads for Debian 13."""
+    return provide_folder(_DOWNLOAD_UPGRADE) / "packages"
+
+
+def provide_release(commit, python):
+    """Return a folder with the wheels of an earlier release and of its libraries, for a version of Python."""
+    return provide_folder(_BUILD_RELEASE, REPOSITORY, commit, python)
 
 
 def _provide_system(release):
@@ -103,9 +126,13 @@ def _provide_system(release):
     return provide_folder(_BUILD_SYSTEM.format(suite=suite, packages=packages, options=_KERNEL))
 
 
-def _provide_wheels(python):
-    names = ("pip", "setuptools", "wheel", *_BACKPORTS, *list_server_requirements())
-    return provide_folder(_DOWNLOAD_WHEELS, "--python-version", python, *names)
+def _provide_wheels():
+    names = ("pip", "setuptools", "wheel", "uv", *list_server_requirements())
+    return provide_folder(_DOWNLOAD_WHEELS, "--python-version", "3.15", *names)
+
+
+def _provide_python():
+    return provide_folder(_PACK_PYTHON, run("python3.15", "-c", "import sys; print(sys.base_prefix)"))
 
 
 def provide_folder(script, *arguments):

@@ -31,7 +31,7 @@ def _is_possible(page: PageRequest, purpose: Purpose) -> bool:
     event = _make_event(page, purpose, 0 if page.may_delete else page.caller.tid)
     try:
         return rules.apply(page.case, event, page.deadline_time).changed
-    except (Conflict, PermissionDenied):
+    except Conflict, PermissionDenied:
         return False
 
 

@@ -3,7 +3,7 @@
 from shlex import quote
 
 from ...address import parse_address, server_beside
-from ...common.extras import GLOBAL_PIPX
+from ...common.extras import INSTALL_ON_SERVER
 from ...directory import FarmEntry, same_name
 from ...errors import NotFound, PermissionDenied
 from ..page._farm_access import ask_to_log_in, farms_of_farmer, own_farm
@@ -12,7 +12,7 @@ from ._form import FarmForm
 
 _INSTALL = f"""\
 sudo apt-get update && sudo apt-get install podman catatonit wireguard-tools nftables git pipx
-{GLOBAL_PIPX} install git+URL-OF-THIS-REPOSITORY"""
+{INSTALL_ON_SERVER}"""
 
 
 def offer_page(page: PageRequest) -> PageData:

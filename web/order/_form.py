@@ -59,7 +59,6 @@ class OrderForm(ABC):
         self.given = given
         self.is_pooled = is_pooled  # whether the app will share a pool, where sizes can be left out
         self.once = {name: given.get(name, first) for name, first in _ONCE.items()}
-        self.once["name"] = self.once["name"] or given.get("description", "")  # as released addresses have it
         self.parts: dict[str, list[dict[str, str]]] = {}
         self.errors = defaultdict[str, str](str)
         self.requirements = Requirements()

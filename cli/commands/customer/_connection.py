@@ -12,7 +12,6 @@ from typing import Annotated
 
 from typer import Argument, Option
 
-from ....common.words import size
 from ....errors import InputError, Unavailable, printable
 from ..._lazy import apps, client, drafts
 from ..._session import Session
@@ -94,8 +93,3 @@ def run_tool(
     remarks = escaping_writer_of(sys.stderr)
     if status := connection.run(request, write or remarks, remarks, stdin=stdin):
         raise Unavailable(f"the node of {connection.label} has answered with status {status}")
-
-
-def describe_bytes(amount: float) -> str:
-    """Return a number of bytes for people, to the nearest MiB."""
-    return size(round(amount / 2**20), "MiB")

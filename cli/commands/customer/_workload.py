@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypedDict
 
 from typer import Argument, Option
 
-from ....common.words import is_in
+from ....common.words import format_bytes, is_in
 from ....errors import InputError, WorkloadManagerError, printable
 from ..._command import NO_JSON, PROGRAM, Cursor, Epoch, Limit, command
 from ..._entries import epoch_of
@@ -21,7 +21,7 @@ from ..._lazy import apps, client, drafts, signing
 from ..._session import Session
 from ..._text import WORKLOAD_COLUMNS, Column, status_of, table
 from ...reservations._customer import OwnKey
-from ._connection import Gwid, Live, describe_bytes, gwid_of, open_connection, run_tool
+from ._connection import Gwid, Live, gwid_of, open_connection, run_tool
 from ._streams import Archive, complain, new_archive
 
 if TYPE_CHECKING:
@@ -227,9 +227,7 @@ def usage(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
         report = apps.ask_node(connection, client.ssh_protocol.Usage(), client.ssh_protocol.UsageReport)
     sizes = {"memory": report.memory} | {f"disk {mountpoint}": amount for mountpoint, amount in report.disks.items()}
     rows = [("cores", f"{report.cores.used:.2f}", f"{report.cores.limit:g}", report.cores)]
-    rows += [
-        (name, describe_bytes(amount.used), describe_bytes(amount.limit), amount) for name, amount in sizes.items()
-    ]
+    rows += [(name, format_bytes(amount.used), format_bytes(amount.limit), amount) for name, amount in sizes.items()]
     for mountpoint, files in report.files.items():
         rows.append((f"files {mountpoint}", f"{files.used:,}", f"{files.limit:,}", files))
     columns: list[Column[tuple[str, str, str, client.ssh_protocol.Amount]]] = [

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from typer import Option
 
-from ....common.words import size
+from ....common.words import format_bytes
 from ....errors import printable
 from ..._command import command
 from ..._session import Session
@@ -64,14 +64,6 @@ def _label_customer(app: AppTraffic) -> str:
     return f"{printable(app.customer)} ({app.customer_tid})".strip()
 
 
-def _format_bytes(amount: int) -> str:
-    if amount < 2**10:
-        return f"{amount} B"
-    if amount < 2**20:
-        return f"{amount >> 10} KiB"
-    return size(amount / 2**20, "MiB")
-
-
 def _format_port(destination: Destination) -> str:
     return f"{destination.port}/{destination.protocol}" if destination.port else destination.protocol
 
@@ -87,9 +79,9 @@ def _list_addresses(app: AppTraffic) -> str:
 _APP_COLUMNS: Sequence[Column[AppTraffic]] = (
     Column("app", _label_app),
     Column("customer", _label_customer),
-    Column("sent", lambda app: _format_bytes(app.sent), right=True),
-    Column("received", lambda app: _format_bytes(app.received), right=True),
-    Column("tunnel", lambda app: _format_bytes(app.tunnel_sent + app.tunnel_received), right=True),
+    Column("sent", lambda app: format_bytes(app.sent), right=True),
+    Column("received", lambda app: format_bytes(app.received), right=True),
+    Column("tunnel", lambda app: format_bytes(app.tunnel_sent + app.tunnel_received), right=True),
     Column("destinations", _list_addresses, folds=True),
 )
 _MATCH_COLUMNS: Sequence[Column[_Match]] = (
@@ -99,7 +91,7 @@ _MATCH_COLUMNS: Sequence[Column[_Match]] = (
     Column("address", lambda match: match.destination.address),
     Column("port", lambda match: _format_port(match.destination)),
     Column("packets", lambda match: f"{match.destination.packets:,}", right=True),
-    Column("sent", lambda match: _format_bytes(match.destination.sent), right=True),
+    Column("sent", lambda match: format_bytes(match.destination.sent), right=True),
     Column("first (UTC)", lambda match: time_text(match.destination.first)),
     Column("last (UTC)", lambda match: time_text(match.destination.last)),
 )

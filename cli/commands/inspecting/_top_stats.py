@@ -10,13 +10,14 @@ from typing import Annotated
 import msgspec
 from typer import Option
 
+from ....common.words import format_bytes
 from ....errors import Conflict
 from ..._command import command
 from ..._lazy import apps, client
 from ..._session import Session
 from ..._text import Column
 from ...reservations._customer import OwnKey
-from ..customer._connection import Target, describe_bytes
+from ..customer._connection import Target
 from ..customer._services import Services, read_services, select_services
 from ..customer._up_files import Name, Owner
 
@@ -36,7 +37,7 @@ def list_processes(session: Session, services: Services = None, *, key: OwnKey =
         Column("service", lambda row: row[0]),
         Column("pid", lambda row: str(row[1].pid), right=True),
         Column("uid", lambda row: str(row[1].uid), right=True),
-        Column("memory", lambda row: describe_bytes(row[1].memory), right=True),
+        Column("memory", lambda row: format_bytes(row[1].memory), right=True),
         Column("command", lambda row: row[1].command, folds=True),
     ]
     rows = [(service, process) for service, processes in found.items() for process in processes]
@@ -85,8 +86,8 @@ def _describe_cores(cores: client.ssh_protocol.Amount) -> str:
 
 def _describe_share(amount: client.ssh_protocol.Amount) -> str:
     if amount.shared:
-        return describe_bytes(amount.used)
-    return f"{describe_bytes(amount.used)} of {describe_bytes(amount.limit)}"
+        return format_bytes(amount.used)
+    return f"{format_bytes(amount.used)} of {format_bytes(amount.limit)}"
 
 
 @contextmanager

@@ -7,7 +7,7 @@ import re
 import resource
 import shutil
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from importlib.metadata import version
@@ -19,6 +19,7 @@ from packaging.version import InvalidVersion, Version
 
 from .... import bcdb
 from ....actors import History
+from ....common.mounts import Mount, list_mounts
 from ....common.paths import path_exists
 from ....common.words import count, duration, format_bytes
 from ....errors import WorkloadManagerError, printable, split_advice
@@ -45,7 +46,6 @@ NETWORK_FILESYSTEMS = re.compile(
     r"|fuse\.(cephfs|glusterfs|gvfsd-fuse|rclone|s3fs|sshfs)"
 )
 """File systems that several machines share, or may share."""
-MOUNTS = Path("/proc/self/mountinfo")
 """The mounts of a Linux system: each line has the number of a device and, after a dash, its file system."""
 OTHER_FILES = 64  # the files that a server has open in addition to its connections
 UNUSED_BYTES = 64 * 1024**2
@@ -231,7 +231,7 @@ def _disk(folder: Path) -> Check:
         advice = "check the system log for disk errors, then mount it read-write"
         return Check("disk", WRONG, "its disk is mounted read-only", advice)
     try:
-        kind = filesystem_of(folder, MOUNTS.read_text(encoding="utf-8", errors="replace"))
+        kind = filesystem_of(folder, list_mounts().values())
     except OSError:
         kind = ""
     if NETWORK_FILESYSTEMS.fullmatch(kind):
@@ -240,14 +240,11 @@ def _disk(folder: Path) -> Check:
     return Check("disk", OK, f"it is on a local disk{kind and f' ({kind})'}")
 
 
-def filesystem_of(folder: Path, mounts: str) -> str:
-    """Return the type of the file system of a folder; empty if ``mounts``, the text of `MOUNTS`, does not have it."""
-    device = folder.stat().st_dev
-    for line in mounts.splitlines():
-        mount, _, kind = line.partition(" - ")
-        if f" {os.major(device)}:{os.minor(device)} " in mount:
-            return kind.partition(" ")[0]
-    return ""
+def filesystem_of(folder: Path, mounts: Iterable[Mount]) -> str:
+    """Return the type of the file system of a folder; empty if none of some mounts has it."""
+    number = folder.stat().st_dev
+    device = f"{os.major(number)}:{os.minor(number)}"
+    return next((mount.kind for mount in mounts if mount.device == device), "")
 
 
 def _space(folder: Path, size: int) -> Check:

@@ -2,6 +2,7 @@
 
 import socket
 import ssl
+import sys
 import sysconfig
 from contextlib import closing
 from dataclasses import replace
@@ -14,9 +15,10 @@ from typing import Any
 import tomlkit
 
 from ....address import DEFAULT_PORT
-from ....common.extras import INSTALL_FOR_ALL
+from ....common.extras import INSTALL_ON_SERVER
 from ....common.private_files import replace_private_file
 from ....common.text_files import text_of
+from ....common.tls import make_client_context
 from ....errors import Conflict, InputError, NotFound, Unavailable
 from ..._files import CONFIGURATION, SECRETS
 from ..._lazy import server
@@ -135,8 +137,8 @@ class Installation:
 
     def check(self) -> None:
         """Refuse what the server would refuse at its start, and send a test mail if the service for mail is new."""
-        if self.is_here and unreachable_program():
-            raise Conflict(f"the service cannot reach {_program()}: {INSTALL_FOR_ALL}")
+        if self.is_here and (path := find_unreachable_path()):
+            raise Conflict(f"the service cannot reach {path}: install it with {INSTALL_ON_SERVER}")
         if self.is_here and not has_systemd():
             raise Unavailable("this machine does not run systemd; --root FOLDER only writes the files")
         certificate, key = map(self.path_of, self._certificate())
@@ -185,7 +187,7 @@ class Installation:
     def find_problem(self) -> str:
         """Return why the address of the grid does not answer, or an empty string."""
         try:
-            with closing(HTTPSConnection(self.host, timeout=10)) as connection:
+            with closing(HTTPSConnection(self.host, timeout=10, context=make_client_context())) as connection:
                 connection.request("GET", "/ready")
                 status = connection.getresponse().status
         except ssl.SSLCertVerificationError as error:
@@ -231,9 +233,10 @@ class Installation:
         )
 
 
-def unreachable_program() -> Path | None:
-    """Return the path of this program if it is in a folder that systemd hides from the service."""
-    return _program() if _program().parts[1] in ("home", "root", "tmp") else None
+def find_unreachable_path() -> Path | None:
+    """Return the path of this program or of its Python, if that is in a folder that systemd hides from the service."""
+    paths = (_program(), Path(sys.base_prefix).resolve())
+    return next((path for path in paths if any(map(path.is_relative_to, ("/home", "/root", "/tmp")))), None)  # noqa: S108
 
 
 def read_shipped(name: str) -> str:

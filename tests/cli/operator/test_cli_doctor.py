@@ -20,6 +20,7 @@ from workloadmanager.cli.commands.operator._doctor_checks import (
     filesystem_of,  # no doorway: the doctor is the command line's own
 )
 from workloadmanager.client import Client
+from workloadmanager.common.mounts import list_mounts
 from workloadmanager.schema import Registry
 from workloadmanager.server import Gedis, Limits
 
@@ -232,8 +233,11 @@ def test_the_file_system_of_a_folder_is_found(tmp_path):
     """By the number of its device; LMDB's locks do not work on those of a network."""
     device = tmp_path.stat().st_dev
     line = "22 21 {}:{} / /mnt/grid rw,relatime shared:2 - nfs4 server:/export rw,vers=4.2\n"
-    other, own = line.format(0, 0), line.format(os.major(device), os.minor(device))
-    assert [filesystem_of(tmp_path, text) for text in (other, other.replace("nfs4", "ext4") + own)] == ["", "nfs4"]
+    other = line.format(0, 0).replace("22 21", "20 21")
+    own = line.format(os.major(device), os.minor(device))
+    for text, kind in ((other, ""), (other.replace("nfs4", "ext4") + own, "nfs4")):
+        (tmp_path / "mountinfo").write_text(text)
+        assert filesystem_of(tmp_path, list_mounts(tmp_path).values()) == kind
 
 
 @contextmanager

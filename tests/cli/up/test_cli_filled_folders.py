@@ -1,4 +1,4 @@
-"""A writable folder with her files becomes a volume, unless that is more than her `up` has asked for."""
+"""A writable folder with her files becomes a volume, also one of which an earlier version has made a copy."""
 
 import re
 import shutil
@@ -312,42 +312,27 @@ def test_a_pasted_file_converts_a_running_app_without_her_files(shop):
     assert web.options["sealed"] == shop.runs["web"]["options"]["sealed"]
 
 
-def test_a_volume_that_costs_money_is_ordered_only_once_she_states_its_size(shop):
+def test_at_a_rented_node_the_plan_shows_the_price_of_the_volume_that_a_copy_becomes(shop):
     shop.sell()
     rent_with_copies(shop)
-    printed = " ".join(shop.up().out.split())
-    assert "Nothing differs" in printed
-    assert "A volume for it costs money. To order one, add x-workloadmanager: {volume_size: {./data: 1}}" in printed
-    assert AT_RISK in shop.up("--image web=nginx:1.28").out
-
-    shop.write(service_with("volumes: ['./data:/data']") + "x-workloadmanager: {volume_size: {./data: 1}}\n")
     printed = shop.up("--dry-run").out
     assert "moves to the volume data.folder" in printed
     assert "EUR" in printed
 
 
-def test_an_unchanged_up_waits_for_no_farmer(shop):
-    shop.run("farm edit green --farmer farmer")
-    rent_with_copies(shop)
-    printed = " ".join(shop.up().out.split())
-    assert "Nothing differs" in printed
-    assert "needs the signatures of others" in printed
-
-
-def test_a_node_without_room_for_the_volume_still_gets_her_updates(shop):
+def test_a_node_without_room_for_the_volume_keeps_the_container_with_its_copy(shop):
     shop.write(service_with("volumes: ['./data:/data', 'rows:/rows']") + "volumes: {rows: }\n")
     run_with_copies(shop)
     shop.manager.nodes_update_total_capacity(node_id=NODE.node_id, resources={"cru": 4, "mru": 8, "sru": 5})
-    printed = " ".join(shop.up("--image web=nginx:1.28").out.split())
-    assert "It cannot become a volume yet" in printed
-    assert AT_RISK in printed
+    assert "GiB" in shop.up("--image web=nginx:1.28", status=1).err
+    assert shop.did == []
 
 
-def test_naming_another_service_converts_nothing(shop):
+def test_naming_another_service_is_refused_while_one_has_a_copy(shop):
     shop.write(service_with("volumes: ['./data:/data']") + "  db: {image: postgres}\n")
     run_with_copies(shop)
-    assert "an up that names no service" in " ".join(shop.up("--memory db=2GiB db").out.split())
-    assert shop.did == ["changes db"]
+    assert "./data of web has to become a volume first" in shop.up("--memory db=2GiB db", status=1).err
+    assert shop.did == []
 
 
 def test_ps_names_the_files_of_which_there_were_two_versions(shop):

@@ -52,18 +52,18 @@ def command_of_release(commit, folder, python=sys.executable):
     return ("env", f"PYTHONPATH={folder}", python, "-m", "workloadmanager.cli")
 
 
-def list_server_requirements():
-    """Return the libraries that a server needs."""
+def list_server_requirements(setup=""):
+    """Return the libraries that a server needs, by the ``setup.cfg`` of today or by another one."""
     settings = configparser.ConfigParser()
-    settings.read(_REPOSITORY / "setup.cfg")
+    settings.read_string(setup or (_REPOSITORY / "setup.cfg").read_text(encoding="utf-8"))
     extras = settings["options.extras_require"]
     lines = settings["options"]["install_requires"] + extras["server"] + extras["notify"]
     return lines.strip().splitlines()
 
 
 def provide_debian_python():
-    """Return Debian's Python, in an environment with those libraries. Of several processes, one installs them."""
-    requirements = list_server_requirements()
+    """Return Debian's Python, with the libraries of 0.22.0. Of several processes, one installs them."""
+    requirements = list_server_requirements(_run_git("show", "a015e94:setup.cfg").decode())
     version = Path("/usr/bin/python3").resolve().name
     folder = _CACHE / hashlib.sha256(repr((version, requirements)).encode()).hexdigest()[:16]
     python = str(folder / "bin/python")
@@ -78,8 +78,12 @@ def provide_debian_python():
 
 
 def _unpack(commit, folder):
-    argv = ["git", "archive", "--prefix=workloadmanager/", commit]
-    archive = subprocess.run(argv, cwd=_REPOSITORY, capture_output=True, check=False)
-    if archive.returncode:
-        pytest.skip(f"this needs the commit {commit}, which a shallow clone or a copy without history lacks")
-    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    archive = _run_git("archive", "--prefix=workloadmanager/", commit)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+
+
+def _run_git(*arguments):
+    done = subprocess.run(["git", *arguments], cwd=_REPOSITORY, capture_output=True, check=False)
+    if done.returncode:
+        pytest.skip(f"this needs {arguments[-1]}, which a shallow clone or a copy without history lacks")
+    return done.stdout

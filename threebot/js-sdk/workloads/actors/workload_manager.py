@@ -75,13 +75,12 @@ def read_number(arguments: dict, name: str) -> int:
 
 
 def list_reservations(arguments: dict) -> dict:
-    """Return all pages of ``reservation_list``, up to its ``limit``. An older server does not send ``more``."""
+    """Return all pages of ``reservation_list``, up to its ``limit``."""
     reply = page = forward_call("reservation_list", arguments)
-    reply.pop("more", None)
     found = reply["reservations"]
     limit = read_number(arguments, "limit")
     step = -1 if arguments.get("order") == "newest" else 1
-    while page["reservations"] and not 0 < limit <= len(found):
+    while page.pop("more", False) and not 0 < limit <= len(found):
         rest = {"cursor": found[-1]["id"] + step, "limit": max(0, limit - len(found))}
         page = forward_call("reservation_list", arguments | rest)
         for field in reply:  # and the statuses
