@@ -2,7 +2,6 @@
 
 import asyncio
 import inspect
-import ssl
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -332,22 +331,15 @@ def test_each_new_connection_logs_in(world, line):
         assert (client.role, line.connections) == ("user:1", 3)
 
 
-def test_an_authority_that_newer_versions_of_python_refuse_is_named_as_such(monkeypatch):
+def test_an_authority_that_python_refuses_is_named_as_such():
     """Its certificate lacks an extension. To name it once more would not help."""
-    folder, usual = CERTIFICATE.parent, ssl.create_default_context
-
-    def as_in_python_3_13():
-        context = usual()
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        return context
-
-    monkeypatch.setattr(ssl, "create_default_context", as_in_python_3_13)
+    folder = CERTIFICATE.parent
     options = Gedis(listen="tls://127.0.0.1:0", tls_certificate=folder / "private_certificate.pem")
     with workloadmanager.start(":memory:", packages=None, gedis=options) as manager:
         address = manager.addresses[0].replace("127.0.0.1", "localhost")
         with (
             connect(address, certificate_authority=folder / "private_authority.pem") as client,
-            pytest.raises(Unavailable, match=r"CA cert does not include key usage.*Python 3\.13"),
+            pytest.raises(Unavailable, match=r"CA cert does not include key usage.*has to be made again"),
         ):
             client.reservation_list()
 

@@ -72,8 +72,9 @@ git -C "$1" archive --prefix source/ "$2" | tar --extract
 """
 # uv finds the archive by this list. The Python has to run from any folder, as those of uv and of conda do.
 _PACK_PYTHON = r"""
-tar --create --gzip --file python.tar.gz --directory "$1" --exclude 'site-packages/*' --exclude test \
-    --transform 's|^[.]|python|S' .
+(cd "$1" && find . -lname '/*') > links  # uv refuses them
+tar --create --gzip --file python.tar.gz --exclude 'site-packages/*' --exclude test --exclude-from links \
+    --transform 's|^[.]|python|S' --directory "$1" .
 "$1/bin/python3" -c '
 import json, sys
 version = dict(zip(("major", "minor", "patch"), sys.version_info), prerelease="", variant=None, sha256=None)

@@ -32,6 +32,7 @@ def deploy(alice, name):
     folder = alice.home / "notes"
     folder.mkdir(exist_ok=True)
     shutil.copy(Path(__file__).with_name("small.yaml"), folder / "compose.yaml")
+    (folder / "compose.override.yaml").write_text("services: {web: {restart: always}}")  # which 0.22.0 can run
     (folder / ".env").write_text(f"NAME={name}")
     alice.type("up", "--publish", "web:80", *SIGNED, cwd=folder)
 

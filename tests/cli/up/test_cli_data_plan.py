@@ -248,7 +248,8 @@ def test_the_files_that_a_program_keeps_beside_a_mounted_file_are_named_as_in_no
 def test_a_copied_folder_with_data_is_kept_from_a_redeploy_and_moves_to_a_volume(shop):
     copy_ledger(shop, written_copies=["/data/ledger"], written_folders=["/data"])
     assert "has written to /data, which is a copy, and in no backup" in " ".join(shop.run("ps --key alice").out.split())
-    refusal = shop.up("--image db=notes:2", 1).err
+    with ordering_copies():
+        refusal = shop.up("--image db=notes:2", 1).err
     assert "--delete-data db:/data" in refusal
     assert "let up make it a volume" in refusal
     write_db(shop, "volumes: ['rows:/data']", "notes")
@@ -260,9 +261,10 @@ def test_a_copied_folder_with_data_is_kept_from_a_redeploy_and_moves_to_a_volume
 
 def test_a_written_copy_is_named_when_it_gets_other_content_or_loses_its_service(shop):
     copy_ledger(shop, written_copies=["/data/ledger"])
-    assert "The data of db in /data/ledger" not in shop.up("--memory db=2GiB").out
-    shop.write("other", "data/ledger")
-    assert "The data of db in /data/ledger goes out of sight" in shop.up().out
+    with ordering_copies():
+        assert "The data of db in /data/ledger" not in shop.up("--memory db=2GiB").out
+        shop.write("other", "data/ledger")
+        assert "The data of db in /data/ledger goes out of sight" in shop.up().out
     assert "--hide-data db" in shop.run("rollback 1 --yes", 1).err
     write_db(shop, image="notes", name="store")
     assert "--delete-data db" in shop.up(status=1).err

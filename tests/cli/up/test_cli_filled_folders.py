@@ -42,8 +42,8 @@ def rent_with_copies(shop):
     shop.offer(*EARLIER)
     with ordering_copies():
         shop.up(status=3)
-    shop.run("reservation sign farmer 1 --key farmer")
-    shop.up()
+        shop.run("reservation sign farmer 1 --key farmer")
+        shop.up()
     shop.offer(*EARLIER, "filled", "sync")
 
 
@@ -275,8 +275,9 @@ def test_on_an_earlier_node_the_folder_is_a_copy_and_each_plan_that_replaces_it_
     with ordering_copies():
         shop.up()
     assert (shop.runs["web"]["volumes"], list(shop.options("web").copies)) == ([], ["/data/settings.js"])
-    assert "Nothing differs" in shop.up().out
-    assert AT_RISK in shop.up("--memory web=2GiB").out
+    assert "does not support filled; its farmer has to upgrade it" in shop.up(status=1).err
+    with ordering_copies():
+        assert AT_RISK in shop.up("--memory web=2GiB").out
     assert AT_RISK in plan_update(shop)
     assert AT_RISK in shop.run("rollback --yes --key alice").out
     assert AT_RISK not in shop.run("stop --yes --key alice").out

@@ -80,15 +80,16 @@ def test_a_folder_that_became_a_volume_gets_nothing_while_its_node_does_not_tell
     shop.run("down -v --delete-data all --yes --key alice")
 
 
-def test_a_copied_folder_that_a_computer_lacks_does_not_become_a_volume(shop):
+def test_a_copied_folder_that_a_computer_lacks_keeps_its_files_as_it_becomes_a_volume(shop):
     shop.write(compose("app: {image: 'notes:1', volumes: ['./conf:/etc/notes']}"))
     (shop.folder / "conf").mkdir()
     shop.write("port = 80", "conf/notes.ini")
     with ordering_copies():
         shop.up()
     shutil.rmtree(shop.folder / "conf")
+    shop.offer("options", "change", "stop", "mounts", "hostname", "grace", "filled", "sync")
     assert "lacks ./conf" in shop.up("--image app=notes:2").out
-    assert shop.runs["app"]["volumes"] == []
+    assert shop.options("app").filled == {"/etc/notes": ("/etc/notes/notes.ini",)}
     assert shop.options("app").files["/etc/notes/notes.ini"].content == b"port = 80"
 
 
