@@ -4,12 +4,14 @@ import base64
 import json
 import socket
 import threading
+from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
 from workloadmanager.drafts import BuildPlan, Host, Logins, Sources, read_compose
 from workloadmanager.errors import InputError
+from workloadmanager.image_registry import Repository
 from workloadmanager.rules import RegistryLogin
 
 from .conftest import NODE, container_with
@@ -59,6 +61,10 @@ class Registry(BaseHTTPRequestHandler):
             self.answer(429, {})
         else:
             self.answer(200 if self.path in DOCUMENTS else 404, DOCUMENTS.get(self.path))
+
+    def do_CONNECT(self):
+        self.server.asked.append((self.path, self.headers.get("Proxy-Authorization", "")))
+        self.answer(502, {})
 
     def answer(self, status, document, **headers):
         body = json.dumps(document).encode()
@@ -184,6 +190,21 @@ def test_a_look_up_keeps_its_connection_for_as_long_as_the_registry_does(tried, 
     with pytest.raises(InputError, match="only for riscv64"):
         tried("public:single")
     assert (len(registry.asked), len(registry.clients)) == (5, connections)
+
+
+@pytest.mark.parametrize("scheme", ["http://", ""])
+def test_a_registry_is_reached_through_the_proxy_of_the_environment_with_its_login(registry, monkeypatch, scheme):
+    monkeypatch.setenv("https_proxy", f"{scheme}alice:hunter%32@{registry.host}")
+    monkeypatch.setenv("no_proxy", "")
+    with closing(Repository("https://registry.invalid", "public", None)) as repository, pytest.raises(OSError, match="502"):
+        repository.resolve("1")
+    assert set(registry.asked) == {("registry.invalid:443", BASIC)}
+
+
+def test_the_storage_of_a_registry_gets_no_login(tried, registry):
+    with pytest.raises(InputError, match="only for riscv64"):
+        tried("public:single")
+    assert ("/storage", "") in registry.asked
 
 
 def test_a_registry_cannot_send_the_login_elsewhere_on_this_computer(tried, registry):
