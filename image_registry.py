@@ -81,9 +81,9 @@ def _make_pool(proxy: str) -> urllib3.PoolManager:
     options: dict[str, Any] = {"ssl_context": make_client_context(), "timeout": _TIMEOUT, "retries": _RETRIES}
     if not proxy:
         return urllib3.PoolManager(**options)
-    url = urllib3.util.parse_url(proxy)
+    url = urllib3.util.parse_url(proxy if "://" in proxy else f"http://{proxy}")
     login = urllib3.make_headers(proxy_basic_auth=url.auth and unquote(url.auth))
-    return urllib3.ProxyManager(f"{url.scheme or 'http'}://{url.netloc}", proxy_headers=login, **options)
+    return urllib3.ProxyManager(f"{url.scheme}://{url.netloc}", proxy_headers=login, **options)
 
 
 class Repository:

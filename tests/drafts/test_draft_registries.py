@@ -196,7 +196,10 @@ def test_a_look_up_keeps_its_connection_for_as_long_as_the_registry_does(tried, 
 def test_a_registry_is_reached_through_the_proxy_of_the_environment_with_its_login(registry, monkeypatch, scheme):
     monkeypatch.setenv("https_proxy", f"{scheme}alice:hunter%32@{registry.host}")
     monkeypatch.setenv("no_proxy", "")
-    with closing(Repository("https://registry.invalid", "public", None)) as repository, pytest.raises(OSError, match="502"):
+    with (
+        closing(Repository("https://registry.invalid", "public", None)) as repository,
+        pytest.raises(OSError, match="502"),
+    ):
         repository.resolve("1")
     assert set(registry.asked) == {("registry.invalid:443", BASIC)}
 
