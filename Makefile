@@ -98,7 +98,7 @@ gevent: install
 
 # Run the tests of the dashboard and of the manual's site in Chromium.
 browsers: install
-	$(TEST) -m "browser and not long" tests/web tests/docs $(ARGUMENTS)
+	$(TEST) -m "browser and not long" tests/server/dashboard tests/docs $(ARGUMENTS)
 
 # Run the tests that go through many cases, or through long scenarios.
 sweeps: install
@@ -208,9 +208,9 @@ mutants: install
 # Measure which lines and branches of the core the tests run.
 coverage: install
 	$(BIN)/coverage erase
-	$(BIN)/coverage run -m pytest -q -n auto tests/schema tests/rules tests/bcdb tests/actors $(ARGUMENTS)
+	$(BIN)/coverage run -m pytest -q -n auto tests/schema tests/rules tests/bcdb tests/actors tests/engine $(ARGUMENTS)
 	$(BIN)/coverage combine -q
-	$(BIN)/coverage report --skip-covered --fail-under 95 --include '*/schema/*,*/rules/*,*/bcdb/*,*/actors/*'
+	$(BIN)/coverage report --skip-covered --fail-under 95 --include '*/schema/*,*/rules/*,*/bcdb/*,*/actors/*,*/engine/*'
 
 # A stale build folder would put files into the wheel that the repository no longer has.
 define install
@@ -220,10 +220,11 @@ endef
 comma := ,
 TESTS := all$(comma)test$(comma)lint$(comma)site
 # The tests of the core, and for each library that the core does not use, a file of tests that does.
-LIBRARY_TESTS := tests/schema tests/rules tests/actors tests/bcdb/test_bcdb_archive.py tests/bcdb/test_bcdb_contract.py \
+LIBRARY_TESTS := tests/schema tests/rules tests/actors tests/engine tests/bcdb/test_bcdb_archive.py tests/bcdb/test_bcdb_contract.py \
 	tests/cli/keys/test_cli_keys.py tests/cli/customer/test_cli_order_files.py tests/cli/operator/test_cli_shell.py \
-	tests/client/test_client_calls.py tests/server/notifications/test_notifications.py tests/web/test_web_person.py
-GEVENT_TESTS := $(foreach name,at_once calls_life calls_register lists runtime,tests/actors/test_$(name).py) \
+	tests/client/test_client_calls.py tests/server/notifications/test_notifications.py tests/server/dashboard/test_web_person.py
+GEVENT_TESTS := $(foreach name,calls_life calls_register lists,tests/actors/test_$(name).py) \
+	tests/engine/test_at_once.py tests/engine/test_runtime.py \
 	$(foreach name,embedding handle python_values subscriptions,tests/host/test_host_$(name).py) \
 	tests/host/objects/test_host_models.py \
 	$(foreach name,limits login server server_tls,tests/server/gedis/test_gedis_$(name).py) \

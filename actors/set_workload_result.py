@@ -7,11 +7,11 @@ from typing import Any
 import msgspec
 
 from .. import rules
+from ..engine.runtime._access import Role, acting_node
+from ..engine.transactions._lost_nodes import mark_node_found
+from ..engine.transactions._reporting import ReportingCall
 from ..errors import InputError
 from ..schema import to_dict
-from .runtime._access import Role, acting_node
-from .transactions._lost_nodes import mark_node_found
-from .transactions._reporting import ReportingCall
 
 
 class SetWorkloadResult(ReportingCall):

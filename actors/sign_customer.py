@@ -3,8 +3,8 @@
 from concurrent.futures import Future
 
 from .. import rules
+from ..engine.transactions._signing import SigningCall
 from ..errors import PermissionDenied
-from .transactions._signing import SigningCall
 
 
 class SignCustomer(SigningCall):

@@ -3,9 +3,9 @@
 from concurrent.futures import Future
 
 from .. import rules
+from ..engine.runtime._access import Role
+from ..engine.transactions._signing import SigningCall
 from ..errors import PermissionDenied
-from .runtime._access import Role
-from .transactions._signing import SigningCall
 
 
 class SignDelete(SigningCall):

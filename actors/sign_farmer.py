@@ -3,7 +3,7 @@
 from concurrent.futures import Future
 
 from .. import rules
-from .transactions._signing import SigningCall
+from ..engine.transactions._signing import SigningCall
 
 
 class SignFarmer(SigningCall):

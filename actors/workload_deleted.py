@@ -7,10 +7,10 @@ from typing import Any, cast
 import msgspec
 
 from .. import rules
+from ..engine.runtime._access import acting_node
+from ..engine.transactions._reporting import ASSUMED, ReportingCall
 from ..errors import InputError
 from ..schema import NOT_SET
-from .runtime._access import acting_node
-from .transactions._reporting import ASSUMED, ReportingCall
 
 
 class WorkloadDeleted(ReportingCall):

@@ -1,14 +1,10 @@
 """The call `workload_get`."""
 
+from ..engine.runtime._access import Access, Role, handed_out
+from ..engine.runtime._call import CallActor
+from ..engine.transactions._changes import case_of
+from ..engine.transactions._reading import reading
 from ..rules import Workload, envelope, parse_gwid
-from .runtime._access import (
-    Access,
-    Role,
-    handed_out,
-)
-from .runtime._call import CallActor
-from .transactions._changes import case_of
-from .transactions._reading import reading
 
 
 class WorkloadGet(CallActor):

@@ -4,10 +4,10 @@ import json
 from collections.abc import Iterable, Sequence
 from functools import cache
 
+from ..client.status._earlier_versions import list_earlier_revisions, runs_earlier_version
 from ..models.manager import Manager
 from ..models.replies import Revision, StatusWorkload
 from ..rules import WorkloadStatus, parse_gwid
-from ..rules.status._earlier_versions import list_earlier_revisions, runs_earlier_version
 
 
 def find_earlier_images(

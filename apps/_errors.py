@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from ..client.status._labels import AppLabel
 from ..errors import Conflict, Unavailable, WorkloadManagerError, printable
 from ..models.documents import Data
 from ..models.replies import StatusSite
-from ..rules.status._labels import AppLabel
 from ..rules.status._phases import decide_phase, describe_lateness
 from ._app import App
 

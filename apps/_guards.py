@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterable
 
 from .. import drafts
+from ..client.status._labels import AppLabel
 from ..common.words import date, time_left
 from ..drafts.revisions._entries import ContainerEntry, list_uploads
 from ..errors import Conflict, printable
@@ -12,7 +13,6 @@ from ..rules.hosting._uploads import (
     KEPT_VERSIONS,
     find_code_report,
 )
-from ..rules.status._labels import AppLabel
 from ..rules.status._workloads import is_stopped
 from ._app import describe_dead_node
 

@@ -6,13 +6,13 @@ from functools import partial
 from typing import Literal
 
 from .. import drafts, rules
+from ..client.status._wal import read_left_logs
 from ..drafts.backups._ways_back import iter_way_back_remarks
 from ..drafts.revisions._code_folders import allow_deleting_logs, check_code_folders, inspect_code_folders
 from ..drafts.revisions._data import add_data_plan
 from ..errors import Conflict, InputError
 from ..models.manager import Manager
 from ..rules.hosting._signed_text import read_deleted_logs
-from ..rules.status._database_logs import read_left_logs
 from ._app import find_absent_nodes, is_live, select_own_workloads
 from ._context import Context, list_own_tasks
 from ._guards import find_suspension, refuse_expired, refuse_restore_on_dead_node, require_uploads, warn_of_takeovers

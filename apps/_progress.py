@@ -7,12 +7,13 @@ from time import time
 from typing import NamedTuple
 
 from .. import rules
+from ..client.status._labels import AppLabel
+from ..client.status._pulls import parse_pull
+from ..client.status._updates import advise_on_updates
 from ..common.words import duration
 from ..drafts.backups._ways_back import describe_last_snapshot, is_snapshot_required, lacks_snapshot
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus, StatusWorkload
-from ..rules.status._labels import AppLabel
-from ..rules.status._updates import advise_on_updates
 from ..rules.status._workloads import refine_status, summarize_workload
 from ._app import label_workload
 from ._events import OnEvent, Progress
@@ -113,9 +114,7 @@ class Tracker:
         for line in self.lines:
             key = (line.label, line.node_id)
             text, reported = self._reported.get(key, ("", 0.0))
-            is_too_soon = (
-                rules.parse_pull(text) and rules.parse_pull(line.text) and self._now - reported < _BYTES_INTERVAL
-            )
+            is_too_soon = parse_pull(text) and parse_pull(line.text) and self._now - reported < _BYTES_INTERVAL
             if line.text != text and not is_too_soon:
                 self._reported[key] = (line.text, self._now)
                 new.append(line)

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 
 from .. import drafts
+from ..client.status._reach import describe_reach
 from ..drafts.placement._neighbours import Member, list_members, list_neighbours
 from ..errors import Conflict, printable
 from ..models.manager import Manager
@@ -15,7 +16,6 @@ from ..models.node_lookup import look_up_nodes
 from ..models.replies import ReservationWithStatus
 from ..rules import WorkloadOptions
 from ..rules.hosting._signed_text import read_awaits_data
-from ..rules.status._reach import describe_reach
 
 _OTHER_PORT = "write another port of the server into its line of ports"
 _NEW_ADDRESSES = "Its addresses are new. Restart a neighbour that looks its names up only once, as nginx does."

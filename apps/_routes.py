@@ -9,13 +9,13 @@ from ipaddress import ip_address
 
 from .. import client, drafts, rules
 from ..client import ssh_protocol
+from ..client.status._labels import AppLabel
 from ..common.words import is_in
 from ..errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ..models.documents import Container, Network, NetworkResource, Reservation
 from ..models.manager import Manager, with_current_revision
 from ..models.node_lookup import look_up_node
 from ..models.replies import FoundNode, StatusWorkload
-from ..rules.status._labels import AppLabel
 from ._app import list_hosts, read_app
 from ._errors import NodeUnreachable
 

@@ -10,8 +10,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from ..client.key_files import KeyFile
 from ..errors import PermissionDenied, Unavailable, WorkloadManagerError, in_words
-from ..key_files import KeyFile
 from ._files import read_logins, write_logins
 from ._key_files import ask_passphrase, find_given_passphrase
 from ._lazy import signing

@@ -10,19 +10,19 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from .. import actors as actors
-    from .. import address as address
     from .. import apps as apps
     from .. import bcdb as bcdb
     from .. import client as client
     from .. import drafts as drafts
+    from .. import engine as engine
     from .. import host as host
-    from .. import launcher as launcher
     from .. import models as models
     from .. import rules as rules
     from .. import schema as schema
     from .. import server as server
     from .. import signing as signing
+    from .. import threebot as threebot
+    from ..common import address as address
 else:
 
     class _Folder:
@@ -35,4 +35,4 @@ else:
     def __getattr__(name: str) -> _Folder:
         if name.startswith("_"):  # as __path__, which Python asks for
             raise AttributeError(name)
-        return _Folder(name)
+        return _Folder("common.address" if name == "address" else name)

@@ -17,7 +17,7 @@ from ..common.private_files import read_private
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
 from ._connecting import KEY_VARIABLE, Login, try_guessed_role
 from ._files import find_server_configuration, read_logins, write_logins
-from ._lazy import actors, address, bcdb, client, host, server, signing
+from ._lazy import address, bcdb, client, engine, host, server, signing
 from ._settings import NOT_SETTABLE, read_settings
 from ._text import (
     Column,
@@ -33,8 +33,8 @@ from ._text import (
 )
 
 if TYPE_CHECKING:
+    from ..client.key_files import KeyFile
     from ..common.configuration import Configuration
-    from ..key_files import KeyFile
     from ..models.calls import CallMethods
     from ..models.manager import Manager
     from ._key_chain import KeyChain
@@ -229,7 +229,7 @@ class Session(typer.Context):
         return self.manager if self.server else CallProxy(self._call_as_operator)
 
     def _call_as_operator(self, name: str, arguments: Mapping[str, object]) -> object:
-        return self.handle.actors[name].ask(actors.Request(arguments, actors.Caller(actors.Role.operator)))
+        return self.handle.actors[name].ask(engine.Request(arguments, engine.Caller(engine.Role.operator)))
 
     def store(self, location: str | Path | None = None, *, new: bool = False) -> bcdb.Store:
         """Open the store of this session, or one at a location, without any actors. Only a `new` one may be missing."""
@@ -295,7 +295,7 @@ class Session(typer.Context):
 
     def key_file(self, name: str) -> KeyFile:
         """Return a key file, by the name of the key, or by a path. Without a slash, the name wins."""
-        from ..key_files import key_of
+        from ..client.key_files import key_of
 
         if name == KEY_VARIABLE:
             return key_of(os.fsencode(os.environ.get(name, "")), name)

@@ -7,15 +7,14 @@ from collections.abc import Awaitable, Callable, Mapping
 from functools import cache
 from typing import Any
 
-from ..actors import CALLS, CallActor, Schemas, call_of, larger_reply, schemas_of
-from ..actors.runtime._access import add_replies
-from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
+from ..engine import Schemas, call_of, larger_reply, schemas_of
+from ..engine.runtime._access import add_replies
 from ..errors import WorkloadManagerError
+from ..host.own_calls import ALL_CALLS, CALLS, DIRECTORY_CALLS
 from ..models import FOLDER
 from ..rules import parse_gwid, turn_of
 from ..schema import NOT_SET, Registry, Schema
 
-ALL_CALLS: Mapping[str, type[CallActor]] = {**CALLS, **DIRECTORY_CALLS, **PHONEBOOK_CALLS}
 NAMES = {alias: name for name, actor in ALL_CALLS.items() for alias in (name, *call_of(actor).aliases)}
 """The names of the calls, by name and alias."""
 

@@ -8,10 +8,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..address import parse_address
+from ..common.address import parse_address
 from ..common.extras import require_library
+from ..common.words import brief, shown
 from ..errors import InputError
-from ..schema import brief, shown
 from ..signing import Key
 
 if TYPE_CHECKING:

@@ -19,7 +19,7 @@ import msgspec
 from .. import rules, signing
 from ..common.event_loops import start_loop
 from ..errors import InputError, Overloaded, PermissionDenied, Unavailable, WorkloadManagerError
-from ._ssh_protocol import ALGORITHMS, MAX_REQUEST, Hop, Request, error_of, key_data
+from .ssh_protocol import ALGORITHMS, MAX_REQUEST, Hop, Request, error_of, key_data
 
 LOOPBACK = "127.0.0.1"
 _LOGIN_TIMEOUT = 15.0  # seconds for each hop

@@ -10,6 +10,8 @@ def import_on_use(
 ) -> tuple[Callable[[str], object], Callable[[], list[str]]]:
     """Return ``__getattr__`` and ``__dir__`` for a package. ``names`` has the names of each relative module.
 
+    A module that lists its own name is offered itself.
+
     Type checkers must not see them, or they accept every name. They read ordinary imports under ``TYPE_CHECKING``.
     """
     members = vars(sys.modules[package])
@@ -18,7 +20,8 @@ def import_on_use(
     def get_member(name: str) -> object:
         if name not in modules:
             raise AttributeError(f"module {package!r} has no attribute {name!r}")
-        return members.setdefault(name, getattr(import_module(modules[name], package), name))
+        module = import_module(modules[name], package)
+        return members.setdefault(name, module if modules[name] == f".{name}" else getattr(module, name))
 
     def list_members() -> list[str]:
         return sorted({*members, *modules})

@@ -3,6 +3,8 @@
 from datetime import UTC, datetime
 from math import ceil
 
+from ..errors import printable
+
 HOUR = 3600
 DAY = 86400
 
@@ -10,6 +12,7 @@ DAY = 86400
 EVERYBODY = frozenset({"everybody", "everyone", "anybody", "anyone", "all", "*"})
 NOBODY = frozenset({"nobody", "no one", "no-one", "none", ""})
 
+_MAX_QUOTED = 40  # characters
 _UNITS = {DAY: "d", HOUR: "h", 60: "min", 1: "s"}
 _NOT_SET = 2**31 - 1  # as in `workloadmanager.schema`, which is slow to load
 
@@ -93,3 +96,25 @@ def is_in(state: object) -> str:
     """Return a verb with the state of a reservation, as ``is in pay`` or ``is deleted``."""
     ends = {"delete": "is being deleted", "deleted": "is deleted", "invalid": "is invalid"}
     return ends.get(str(state), f"is in {state}")
+
+
+def brief(text: str, most: int = 300) -> str:
+    """Make a string printable for a message. If it is longer than ``most`` characters, cut out its middle."""
+    return printable(text if len(text) <= most else f"{text[: most // 2]} … {text[-most // 2 :]}")
+
+
+def shown(value: object) -> str:
+    """Describe a value for a message: quote it if it is short, else name its type."""
+    if value is None:
+        return "null"
+    if isinstance(value, str):
+        return f"the text '{printable(value)}'" if len(value) <= _MAX_QUOTED else f"a text of {len(value)} characters"
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    if isinstance(value, int | float):
+        return str(value) if not isinstance(value, int) or abs(value) < 10**_MAX_QUOTED else "a very large number"
+    for kind, name in ((bytes, "bytes"), (dict, "an object"), (list | tuple, "a list")):
+        if isinstance(value, kind):
+            return name
+    title = type(value).__name__
+    return f"{'an' if title[:1] in 'aeiouAEIOU' else 'a'} {title}"

@@ -13,13 +13,14 @@ from typing import Any
 
 import msgspec
 
+from ..common.words import shown
 from ..errors import InputError, Problem, WorkloadManagerError
 from ..models import replies
 from ..models.documents import FarmEntry, Interface, NodeEntry, Price, PublicInterface
 from ..rules import IMAGES, WorkloadKind, is_host_name, is_registry, node_key, proof_of
 from ..rules.hosting._traffic import MAX_BANDWIDTH
 from ..rules.status._pools import MAX_POOL_APPS
-from ..schema import NOT_SET, shown
+from ..schema import NOT_SET
 
 MAX_NODE_ID_LENGTH = 255
 MAX_NAME_LENGTH = 40

@@ -1,7 +1,8 @@
 """The currencies that a farm can ask for: those that its model names, and all of ISO 4217."""
 
+from ..common.words import shown
 from ..errors import InputError
-from ..schema import near_miss, shown
+from ..schema import near_miss
 
 MODEL_CURRENCIES = ("EUR", "USD", "TFT", "AED", "GBP")
 """The currencies that the entry of a farm can have. Amounts in them have two digits after the decimal point."""

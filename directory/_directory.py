@@ -4,12 +4,13 @@ from collections.abc import Callable, Iterable, Mapping
 from itertools import chain
 from shlex import quote
 
-from ..actors import Phonebook as AnyPhonebook
 from ..bcdb import Change, Store, Transaction
+from ..common.words import brief
+from ..engine import Phonebook as AnyPhonebook
 from ..errors import Conflict, InputError, NotFound
 from ..models.documents import FarmEntry, NodeEntry, Proof
 from ..rules import Settings, node_key, with_fields
-from ..schema import Registry, brief
+from ..schema import Registry
 from ._allowance import UNCLAIMED, add_unclaimed, check_farms, check_nodes, check_waiting_nodes, check_waiting_size
 from ._checks import checked, errors_by_argument, farm_problems, identity_problems, refuse, value_problems
 from ._entries import FARMS_LEFT, Entries, change_availability, check_farm_name, without_unset_values

@@ -7,12 +7,13 @@ from typing import Any, cast
 
 import msgspec
 
-from ..actors import Page
 from ..bcdb import Key, Reader, Store, Transaction
+from ..common.words import brief, shown
+from ..engine import Page
 from ..errors import NotFound
 from ..models.documents import Amount, FarmEntry
 from ..rules import AVAILABLE, with_fields
-from ..schema import NOT_SET, Registry, brief, schema_of, shown
+from ..schema import NOT_SET, Registry, schema_of
 from ._checks import checked, plain_spaces, same_name
 from ._names import check_name, holder_of, resolve_name, skeleton_indexes
 

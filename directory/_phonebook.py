@@ -9,13 +9,14 @@ from json import loads
 
 import msgspec
 
-from ..actors import Page
-from ..actors.balances._references import seed_references
 from ..bcdb import Change, Key, Store, Transaction
+from ..common.words import brief, shown
+from ..engine import Page
+from ..engine.balances._references import seed_references
 from ..errors import Conflict, InputError, PermissionDenied, Problem
 from ..models.documents import UserEntry
 from ..rules import user_bytes, verifies, with_fields
-from ..schema import Registry, brief, near_miss, shown
+from ..schema import Registry, near_miss
 from ._checks import key_problems, name_problems, number_problems, refuse, same_name, text_problems
 from ._entries import Entries, SideCollection, summaries_of
 from ._names import check_name

@@ -10,15 +10,15 @@ from ._plan import Plan
 from ._restarts import is_same_container
 from .building._names import read_fingerprint
 from .compose import Project, Service
-from .finishing._kept import append_copies, make_copies
-from .finishing._sealing import list_plaintexts
-from .finishing._secret_digests import Entry, Keeper, variables_set
 from .inputs._defaults import names_in
 from .inputs._types import Fields
 from .revisions._base import Customer, RevisionBase
 from .revisions._endings import list_reruns
 from .revisions._sharing import make_refusal
 from .revisions._stopping import stays_stopped
+from .sealing._kept import append_copies, make_copies
+from .sealing._sealing import list_plaintexts
+from .sealing._secret_digests import Entry, Keeper, variables_set
 
 
 def keep_secrets(

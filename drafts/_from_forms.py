@@ -10,13 +10,13 @@ from ..models.manager import Manager
 from ._carrying import keep_secrets
 from ._plan import Plan, plan
 from .compose import Project, read_project_spec
-from .finishing._kept import Kept, make_copies
-from .finishing._sources import Sources
 from .inputs._requirements import Requirements
 from .inputs._requirements_spec import read_requirements_spec
+from .inputs._sources import Sources
 from .inputs._spec import Spec, locating
 from .inputs._types import Fields
 from .placement._needs import sum_needs
+from .sealing._kept import Kept, make_copies
 
 
 class Draft(NamedTuple):

@@ -7,8 +7,8 @@ customer's consent outlasts a stop.
 from ..rules.hosting._data_layout import names_folder
 from ._plan import Plan
 from .compose import Project, Service
-from .finishing._secret_digests import Entry
 from .revisions._base import RevisionBase
+from .sealing._secret_digests import Entry
 
 
 def mark_new_files(made: Plan, present: RevisionBase, project: Project) -> None:

@@ -2,10 +2,10 @@
 
 from dataclasses import dataclass
 
+from ..client.status._renewals import DEFAULT_RENEWAL
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus
 from ..rules.hosting._signed_text import RENEWS_FROM_BALANCE, append_field
-from ..rules.status._renewals import DEFAULT_RENEWAL
 from ..signing import sign
 from .revisions._base import Customer
 

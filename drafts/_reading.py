@@ -6,10 +6,10 @@ from ..errors import InputError
 from ..models.manager import Manager
 from ..rules import read_options
 from .compose import Project, read_project_spec
-from .finishing._sources import Sources
 from .inputs._defaults import DATA
 from .inputs._order_file import OrderFile
 from .inputs._order_spec import read_order_spec
+from .inputs._sources import Sources
 from .inputs._spec import Spec
 from .inputs._types import Fields
 

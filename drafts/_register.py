@@ -13,10 +13,10 @@ from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..rules import LIVE, is_name, parse_extras
 from ._plan import Plan, plan
-from .finishing._sources import Sources
 from .inputs._defaults import DATA, compute_payment_deadline
 from .inputs._order_file import MOMENTS, OrderFile
 from .inputs._order_spec import read_order_spec
+from .inputs._sources import Sources
 from .inputs._spec import locating
 from .placement._place import lacks_network, lacks_nodes
 

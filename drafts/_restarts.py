@@ -10,10 +10,10 @@ from ..rules.hosting._build_record import BuildRecord
 from ..rules.reservation._options import RESTARTS_FEATURE
 from ._plan import Plan
 from .compose import Project
-from .finishing._secret_digests import Entry
 from .inputs._types import Fields
 from .revisions._base import RevisionBase
 from .revisions._endings import list_done, list_looping
+from .sealing._secret_digests import Entry
 
 _RUN_STATE = ("stopped", "rerun")
 

@@ -12,11 +12,11 @@ from typing import Any, Self
 
 import msgspec
 
-from ..actors import clock_warning
-from ..actors.further.recovery_calls import describe_recovery
 from ..bcdb import Vitals, is_folder
 from ..bcdb._refusals import read_refusals
 from ..common.words import count, format_bytes, moment
+from ..engine import clock_warning
+from ..engine.calls.recovery_calls import describe_recovery
 from ..errors import WorkloadManagerError
 from ..rules import NextAction
 from ._runtime import Runtime

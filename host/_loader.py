@@ -2,7 +2,6 @@
 
 import importlib
 import importlib.util
-import inspect
 import itertools
 import logging
 import re
@@ -13,17 +12,15 @@ from contextlib import suppress
 from graphlib import CycleError, TopologicalSorter
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from pathlib import Path
-from typing import Any, NamedTuple, TypeGuard
+from typing import NamedTuple
 
-import pykka
-
-from ..actors import CallActor, call_of
+from ..engine import CallActor, call_of
 from ..errors import Conflict, Problem, SchemaError, WorkloadManagerError, in_words
-from ..schema import Registry, near_miss
+from ..schema import Registry
+from ._actor_classes import ActorClass, import_actors
 from ._collections import is_host_collection
 from ._discovery import PackageStatus, Records, Stage, discover
-from ._manifest import MANIFEST, Manifest, own_manifest
-from ._supervisor import ActorClass
+from ._manifest import Manifest, own_manifest
 
 logger = logging.getLogger(__name__)
 
@@ -52,8 +49,8 @@ class Loaded(NamedTuple):
 class Loader:
     """Loads packages one after another, and records the status of each."""
 
-    def __init__(self, registry: Registry, extra_actors: Mapping[str, ActorClass], attributes: Collection[str]) -> None:
-        """Load this package, with some additional actors. No call can have the name of one of the ``attributes``."""
+    def __init__(self, registry: Registry, left_out: Collection[str], attributes: Collection[str]) -> None:
+        """Load this package, without some of its calls. No call can have the name of one of the ``attributes``."""
         own = own_manifest()
         self.registry = registry
         self.records = Records()
@@ -63,7 +60,7 @@ class Loader:
         self._owners: dict[str, str] = {}  # the packages of the models, by url
         self.records.found(own)
         self.own_model_urls = self._add_models(own)
-        self._add(Loaded(own, {**_actors_of(own), **extra_actors}))
+        self._add(Loaded(own, {name: actor for name, actor in import_actors(own).items() if name not in left_out}))
 
     def load(self, paths: Iterable[str | Path], start: Callable[[Loaded], None]) -> None:
         """Load the installed packages and those in some folders, and start each with a function.
@@ -116,7 +113,7 @@ class Loader:
                 model_urls = self._add_models(manifest)
                 stage = Stage.ACTORS
                 _import_package(manifest)
-                loaded = Loaded(manifest, _actors_of(manifest), model_urls)
+                loaded = Loaded(manifest, import_actors(manifest), model_urls)
                 self._check_names(loaded)
                 stage = Stage.START
                 start(loaded)
@@ -225,54 +222,6 @@ def _import_package(manifest: Manifest) -> None:
     sys.modules[name] = importlib.util.module_from_spec(spec)
     if loader is not None:
         loader.exec_module(sys.modules[name])
-
-
-def _actors_of(manifest: Manifest) -> dict[str, ActorClass]:
-    """Import the actors of a package, and return them by the name of their call. Raises any error of its modules."""
-    actors: dict[str, ActorClass] = {}
-    for name, actor_class in _named(manifest) if manifest.calls else _in_folder(manifest):
-        if name in actors:
-            message = f'two actors have the name "{name}": {actors[name].__qualname__} and {actor_class.__qualname__}'
-            raise SchemaError.of([Problem(message, "actors", source=str(manifest.root))])
-        actors[name] = actor_class
-    return actors
-
-
-def _named(manifest: Manifest) -> Iterator[tuple[str, ActorClass]]:
-    """Yield the actors that the manifest names one by one."""
-    for name, target in manifest.calls.items():
-        inside, _, class_name = target.partition(":")
-        found = importlib.import_module(f"{manifest.module}.{inside}")
-        actor_class = getattr(found, class_name, None)
-        if not _is_actor(actor_class):
-            bases = "workloadmanager.actors.CallActor or pykka.ThreadingActor"
-            message = f'"{target}" is not an actor; derive it from {bases}'
-            if actor_class is None:
-                message = f'"{inside}" has no "{class_name}"{near_miss(class_name, vars(found))}'
-            raise SchemaError.of([Problem(message, f"actors.calls.{name}", str(manifest.root / MANIFEST))])
-        yield name, actor_class
-
-
-def _in_folder(manifest: Manifest) -> Iterator[tuple[str, ActorClass]]:
-    """Yield the actors that the modules of the folder define. Names with a leading underscore are skipped."""
-    if manifest.actors is None:
-        return
-    inside = ".".join((manifest.module, *manifest.actors.relative_to(manifest.root).parts))
-    for file in sorted(manifest.actors.glob("[!_]*.py")):
-        found = importlib.import_module(f"{inside}.{file.stem}")
-        for name, value in list(vars(found).items()):
-            # Check the type first: attributes of a proxy such as flask's `request` can raise.
-            is_own = issubclass(type(value), type) and value.__module__ == found.__name__
-            if is_own and not name.startswith("_") and _is_actor(value):
-                snake_case = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", value.__name__).lower()  # the name of a plain actor
-                yield call_of(value).name if issubclass(value, CallActor) else snake_case, value
-
-
-def _is_actor(value: Any) -> TypeGuard[ActorClass]:  # noqa: ANN401 - checked here
-    """Return whether a value is an actor class. A `CallActor` without a call is only a base class."""
-    if not issubclass(type(value), type) or not issubclass(value, pykka.ThreadingActor) or inspect.isabstract(value):
-        return False
-    return not issubclass(value, CallActor) or hasattr(value, "_call")
 
 
 def _advise_import(module: str, importer: Path, root: Path) -> str:

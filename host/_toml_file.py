@@ -8,8 +8,9 @@ from pathlib import Path
 from typing import Any, Self
 
 from ..common.text_files import text_of
+from ..common.words import shown
 from ..errors import InputError, Problem
-from ..schema import near_miss, shown
+from ..schema import near_miss
 from ..schema._draft import TomlText
 
 _MAX_FILE_BYTES = 2**18

@@ -1,6 +1,6 @@
 """The schema language, which describes typed objects (``docs/reference/schema.md``)."""
 
-from ._conversion import Numeric, brief, check_size, closest, near_miss, read_numeric, shown
+from ._conversion import Numeric, check_size, closest, near_miss, read_numeric
 from ._draft import read_tables
 from ._kinds import NOT_SET, NOT_SET_64, Enumeration, Kind
 from ._property import Property
@@ -22,7 +22,6 @@ __all__ = [
     "Reference",
     "Registry",
     "Schema",
-    "brief",
     "check_size",
     "closest",
     "is_secret",
@@ -31,7 +30,6 @@ __all__ = [
     "read_numeric",
     "read_tables",
     "schema_of",
-    "shown",
     "to_dict",
     "to_human",
     "to_json",

@@ -16,6 +16,7 @@ from typing import Any, Literal, NamedTuple
 import msgspec
 from msgspec import UNSET
 
+from ..common.words import shown
 from ..errors import InputError, Problem, printable
 
 MAXIMUM_DEPTH = 64  # how deep objects, and the lists and objects of free data, may be nested
@@ -23,7 +24,6 @@ _MAX_BYTES = 128 * 1024**2
 _MAX_ENCODER_DEPTH = 10_000
 _SIMPLE = (str, int, float, bytes, type(None))
 _MAX_PROBLEMS = 50
-_MAX_QUOTED = 40
 _MAX_NAME_LENGTH = 80
 _MIN_WORD_LENGTH = 3
 _WORDS = r"[a-z0-9]+"
@@ -150,33 +150,11 @@ def near_miss(name: str, known: Iterable[str]) -> str:
     return f"; did you mean '{guess}'?" if guess else ""
 
 
-def brief(text: str, most: int = 300) -> str:
-    """Make a string printable for a message. If it is longer than ``most`` characters, cut out its middle."""
-    return printable(text if len(text) <= most else f"{text[: most // 2]} … {text[-most // 2 :]}")
-
-
 def field_name(key: object) -> str:
     """Return the key of a mapping for use in a path: printable and short."""
     if not isinstance(key, str):
         return f"<{type(key).__name__}>"
     return printable(key if len(key) <= _MAX_NAME_LENGTH else f"{key[:_MAX_NAME_LENGTH]}…") or "''"
-
-
-def shown(value: object) -> str:
-    """Describe a value for a message: quote it if it is short, else name its type."""
-    if value is None:
-        return "null"
-    if isinstance(value, str):
-        return f"the text '{printable(value)}'" if len(value) <= _MAX_QUOTED else f"a text of {len(value)} characters"
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    if isinstance(value, int | float):
-        return str(value) if not isinstance(value, int) or abs(value) < 10**_MAX_QUOTED else "a very large number"
-    for kind, name in ((bytes, "bytes"), (dict, "an object"), (list | tuple, "a list")):
-        if isinstance(value, kind):
-            return name
-    title = type(value).__name__
-    return f"{'an' if title[:1] in 'aeiouAEIOU' else 'a'} {title}"
 
 
 _AMOUNT = r"(-?[0-9]+(?:\.[0-9]+)?)\s*([kKmM](?=\s|$))?\s*(%|[A-Za-z]{3,5})?"

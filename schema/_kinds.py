@@ -15,6 +15,7 @@ from typing import Annotated, Any, cast
 
 from msgspec import UNSET, Meta, UnsetType
 
+from ..common.words import shown
 from ._conversion import (
     Conversion,
     Refusal,
@@ -24,7 +25,6 @@ from ._conversion import (
     near_miss,
     normalized_amount,
     read_date,
-    shown,
     to_unix_time,
 )
 

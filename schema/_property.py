@@ -11,8 +11,9 @@ from typing import NamedTuple
 
 from msgspec import UNSET, to_builtins
 
+from ..common.words import brief, shown
 from ..errors import Problem
-from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, brief, checked_text, field_name, near_miss, shown
+from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, checked_text, field_name, near_miss
 from ._draft import Draft, SchemaLine
 from ._kinds import SCALARS, EnumerationKind, Kind, hooked_type
 

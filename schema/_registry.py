@@ -14,8 +14,9 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from ..common.words import brief
 from ..errors import InputError, Problem, SchemaError
-from ._conversion import Refusal, brief, checked_text, near_miss
+from ._conversion import Refusal, checked_text, near_miss
 from ._draft import Draft, read_folder, read_schemas, read_text_form
 from ._property import read_lines
 from ._schema import ObjectKind, Schema, StructMaker, schema_of

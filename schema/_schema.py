@@ -10,8 +10,9 @@ from typing import Any, Literal
 import msgpack  # type: ignore[import-untyped]  # the library carries no types
 import msgspec
 
+from ..common.words import shown
 from ..errors import InputError
-from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, check_size, closest_field, field_name, shown
+from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, check_size, closest_field, field_name
 from ._kinds import ID, Kind, run_hook, show_unchanged
 from ._property import Property
 from ._structs import StructType, is_secret, make_struct, read_origin, set_origin

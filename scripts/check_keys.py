@@ -61,7 +61,7 @@ def check_key(use: KeyUse, dictionary_type: types.Type) -> Iterator[str]:
         case types.TypedDictType(required_keys=required) if use.must_exist and use.key not in required:
             yield f'the key "{use.key}" can be missing; read it with get  [optional-key]'
         case types.AnyType() | types.Instance(args=(_, types.AnyType())):
-            yield f'nothing checks the key "{use.key}"; give the dictionary a type of models.fields  [untyped-key]'
+            yield f'nothing checks the key "{use.key}"; give the dictionary a type of drafts.fields  [untyped-key]'
 
 
 def check_module(path: Path, module: nodes.MypyFile, result: build.BuildResult) -> Iterator[str]:

@@ -16,7 +16,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import get_origin
 
-from workloadmanager.actors import CALLS, call_of
+from workloadmanager.engine import call_of
+from workloadmanager.host.own_calls import ALL_CALLS
 
 FOLDER = Path(__file__).parent.parent / "docs" / "reference"
 FOR_PROGRAMS = {
@@ -98,7 +99,7 @@ def list_modules(introduction: str, purposes: dict[str, str]) -> str:
 def section(name: str) -> str:
     """Return the section of one module."""
     module = public_module(name)
-    sources = (".rules", ".common.configuration", ".launcher", name)
+    sources = (".rules", ".common.configuration", ".threebot._launcher", name)
     values = {key: text for source in sources for key, text in explained_values(public_module(source)).items()}
     rows = []
     for public in sorted(module.__all__):
@@ -127,10 +128,9 @@ def link_known_reply(name: str, text: str, first_calls: dict[str, str]) -> str:
 
 def calls() -> Iterator[str]:
     """Yield a section for each of the eleven calls, and a table of the others."""
-    directory = public_module(".directory")
     rows = []
     first_calls: dict[str, str] = {}  # by their block of the reply
-    for name, actor in {**CALLS, **directory.DIRECTORY_CALLS, **directory.PHONEBOOK_CALLS}.items():
+    for name, actor in ALL_CALLS.items():
         text = re.sub("(?<!`)``(?!`)", "`", inspect.getdoc(actor) or "")
         path = actor.__module__.removeprefix("workloadmanager.").replace(".", "/")
         if path == f"actors/{name}":

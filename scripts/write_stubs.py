@@ -18,15 +18,15 @@ from typing import Annotated, Literal, get_args, get_origin
 
 import msgspec
 
-from workloadmanager import actors, directory
-from workloadmanager.actors import Call, call_of, larger_reply, schemas_of
+from workloadmanager.engine import Call, call_of, larger_reply, schemas_of
+from workloadmanager.host.own_calls import ALL_CALLS
 from workloadmanager.models import FOLDER, documents, replies
 from workloadmanager.models.calls import CallMethods
 from workloadmanager.rules import Heading, Site, WorkloadOptions
 from workloadmanager.schema import Property, Registry, Schema
 
 STUBS = Path(__file__).parent.parent / "models"
-CALLS = [call_of(actor) for actor in (*actors.CALLS.values(), *directory.CALLS.values())]
+CALLS = [call_of(actor) for actor in ALL_CALLS.values()]
 
 TYPES = {
     "I": "int",
@@ -314,7 +314,7 @@ def main() -> int:
         "documents.pyi": render_documents,
         "replies.pyi": render_replies,
         "calls.pyi": render_calls,
-        "fields.py": render_plain_data,
+        "../drafts/fields.py": render_plain_data,
     }
     for name, render in renderers.items():
         path = STUBS / name

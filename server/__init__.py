@@ -1,9 +1,9 @@
-"""The server for the Redis protocol (``docs/http.md``) and HTTP, and the service that runs it.
+"""The server for the Redis protocol (``docs/http.md``), HTTP and the dashboard, and the service that runs it.
 
 Serving needs the extra ``server``; its options and its configuration file do not.
 """
 
-from ..address import DEFAULT_PORT, Address, parse_address
+from ..common.address import DEFAULT_PORT, Address, parse_address
 from ..common.configuration import ADDRESS, FORMATS, LEVELS, Configuration
 from ._access import read_role
 from ._configuration import Checked, SecretsFile, check, new_secret, read_configuration, read_secrets, require_role

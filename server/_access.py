@@ -10,12 +10,13 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any, NamedTuple
 
-from ..actors import Actor, Caller, Context, Role, id_of
-from ..actors.runtime._admission import is_admitted
+from ..common.words import shown
 from ..directory._checks import MAX_NODE_ID_LENGTH
+from ..engine import Actor, Caller, Context, Role, id_of
+from ..engine.runtime._admission import is_admitted
 from ..errors import InputError, NotFound, Overloaded, PermissionDenied, WorkloadManagerError
 from ..rules import login_bytes, verifies
-from ..schema import NOT_SET, near_miss, shown
+from ..schema import NOT_SET, near_miss
 from ._grants import Grant, Grants
 from ._sessions import StoredSession, add_session, read_sessions, remove_session
 

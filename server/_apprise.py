@@ -17,9 +17,9 @@ from ssl import SSLCertVerificationError
 from typing import TYPE_CHECKING
 
 from ..common.extras import describe_missing
+from ..common.words import brief
 from ..directory._preferences import ADDRESS, sends_mail, url_for
 from ..errors import InputError
-from ..schema import brief
 from ._logs import log_unexpected
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from ..actors import RateLimit
+from ..engine import RateLimit
 from ..errors import Overloaded
 from ._access import MinuteCounter, TooManyRequests, remember
 from ._grants import Grant

@@ -11,9 +11,9 @@ from functools import cache
 from pathlib import Path
 
 from ..common.private_files import is_open_to_others
+from ..common.words import brief
 from ..errors import InputError
 from ..host import State, certificate_check
-from ..schema import brief
 from ._options import Gedis
 
 logger = logging.getLogger(__name__)

@@ -13,15 +13,16 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from ..address import Address
 from ..bcdb import is_folder
+from ..common.address import Address
 from ..common.configuration import OPTIONS, Configuration, Option, resolved
 from ..common.extras import require_library
 from ..common.private_files import is_open_to_others
+from ..common.words import shown
 from ..directory._preferences import address_for
 from ..errors import Conflict, InputError, NotFound, Problem, Unavailable, WorkloadManagerError
 from ..host import TomlFile, default_path, folder_at, read_fields, read_manifest, read_settings
-from ..schema import near_miss, shown
+from ..schema import near_miss
 from ._access import read_role, safe_name, validate_secrets
 from ._apprise import send
 from ._certificate import Certificate

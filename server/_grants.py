@@ -4,7 +4,7 @@ import asyncio
 from dataclasses import dataclass
 from weakref import WeakSet
 
-from ..actors import Caller, Context, Role
+from ..engine import Caller, Context, Role
 from ..rules import node_key
 
 

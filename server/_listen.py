@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ..address import HTTP, Address
+from ..common.address import HTTP, Address
 from ..errors import Conflict, InputError, Unavailable, WorkloadManagerError
 
 logger = logging.getLogger(__name__)

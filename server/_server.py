@@ -18,12 +18,12 @@ from typing import TYPE_CHECKING, Any
 import pykka
 import uvloop
 
-from ..actors import RateLimit
-from ..actors.runtime._admission import find_approved
-from ..actors.transactions._reading import catch_up
-from ..address import ENCRYPTED, HTTP, Address
+from ..common.address import ENCRYPTED, HTTP, Address
 from ..common.event_loops import isolate_thread, make_loop
 from ..common.guest_secret import announcing, provide_guest_secret
+from ..engine import RateLimit
+from ..engine.runtime._admission import find_approved
+from ..engine.transactions._reading import catch_up
 from ..errors import Overloaded, Unavailable, WorkloadManagerError, in_words
 from ..host import Runtime, ServerFigures, WorkloadManager, info_of
 from ..host._start import Periodic
@@ -380,7 +380,7 @@ def start_server(options: tuple[Gedis, Http], catch_up_timeout: float, runtime: 
     runtime.stopper.callback(server.stop)
     server.start()
     if http.listen:  # nodes are served meanwhile
-        from ..web._routes import compile_templates
+        from .dashboard._routes import compile_templates
 
         failure = "the dashboard cannot read the changes"
         actor_ref = runtime.supervisor.start("_catch_up", Periodic, runtime.context, catch_up, failure, ticks=True)

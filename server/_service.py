@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from functools import partial
 
-from ..address import parse_address, parse_http_address
 from ..bcdb import without_password
+from ..common.address import parse_address, parse_http_address
 from ..common.guest_secret import find_guest_secret, locate_guest_secret
 from ..errors import Unavailable
 from ..host import Runtime, WorkloadManager, default_path, start_host

@@ -10,14 +10,15 @@ from typing import Any
 
 import pykka
 
-from ..actors import CALLS, Call, CallActor, Caller, Context, Role, call_of, check_access, sees_queues
-from ..actors.runtime._access import OWN_NAMESPACE
-from ..actors.runtime._waiting import WaitingRequest
-from ..address import Address
-from ..directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
+from ..common.address import Address
+from ..common.words import brief
+from ..engine import Call, CallActor, Caller, Context, Role, call_of, check_access, sees_queues
+from ..engine.runtime._access import OWN_NAMESPACE
+from ..engine.runtime._waiting import WaitingRequest
 from ..errors import NotFound
 from ..host import Calls, Health, ServerFigures
-from ..schema import brief, closest
+from ..host.own_calls import ALL_CALLS, CALLS, DIRECTORY_CALLS, PHONEBOOK_CALLS
+from ..schema import closest
 from ._access import Access
 from ._budget import StrangerBudget
 from ._farewell import Farewells
@@ -48,7 +49,6 @@ _TABLES: tuple[tuple[Actors, str, tuple[str, ...]], ...] = (
     (PHONEBOOK_CALLS, ".", ("tfgrid.phonebook",)),
 )
 """The calls of this package, the separator that replaces the first ``_`` of their names, and their prefixes."""
-_CALLS: Actors = {**CALLS, **DIRECTORY_CALLS, **PHONEBOOK_CALLS}
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -76,7 +76,9 @@ class Names:
         failures: names the packages that do not run, in the message for an unknown name.
     """
 
-    def __init__(self, own: Actors = _CALLS, packages: Iterable[tuple[str, Actors]] = (), failures: str = "") -> None:
+    def __init__(
+        self, own: Actors = ALL_CALLS, packages: Iterable[tuple[str, Actors]] = (), failures: str = ""
+    ) -> None:
         self.failures = failures
         self.routes: dict[str, Route] = {}  # by actor; first those of this package, in the order of the tables
         self._by_name: dict[bytes, Route] = {}
@@ -169,7 +171,7 @@ class ServerState:
 
     def note_success(self, name: str, caller: Caller, host: str) -> None:
         """Do not count a stranger's call if it has proved a known signer by succeeding."""
-        if caller.role is Role.stranger and name in _CALLS and name not in _UNSIGNED:
+        if caller.role is Role.stranger and name in ALL_CALLS and name not in _UNSIGNED:
             self.strangers.refund_call(host)
 
     def anonymous(self, address: Address) -> Caller:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 REPOSITORY = Path(__file__).resolve().parent.parent
-FOLDERS = ("actors", "apps", "cli", "client/agent", "drafts", "node", "rules", "server", "web")
+FOLDERS = ("actors", "apps", "cli", "client/agent", "drafts", "engine", "node", "rules", "server")
 FOR_RELEASED_NODES = REPOSITORY / "rules/status/_phases.py"
 WORDS = {"LATE", "RESTARTING", "NOT_HEALTHY", "AWAITS_UPLOAD", "DAMAGED", "REPAIRED"}
 MESSAGE = re.compile(

@@ -1,7 +1,7 @@
 """What programs use to embed a workload manager, as in a 3Bot: its start, its handle, packages and health.
 
-``docs/embedding.md`` shows how a program uses it, ``docs/reference/server.md`` how it is run. The code is in ``host/``
-and ``launcher.py``.
+``docs/embedding.md`` shows how a program uses it, ``docs/reference/server.md`` how it is run. `_launcher` has
+`start`, which joins the host and the server.
 """
 
 from typing import TYPE_CHECKING
@@ -20,7 +20,7 @@ from ..host import (
     WorkloadManager,
     default_path,
 )
-from ..launcher import J, Package, Packages, j, package, start
+from ._launcher import J, Package, Packages, j, package, start
 
 if TYPE_CHECKING:
     from ..host import Check, Health

@@ -11,7 +11,7 @@ from tempfile import TemporaryFile, mkdtemp
 
 from ...errors import Conflict, PermissionDenied, Unavailable, printable
 from ...rules.hosting._data_layout import LOG_SUFFIXES, SIDE_SUFFIXES
-from ._database_logs import is_database_file, list_logs
+from ._wal import is_database_file, list_logs
 
 Export = Callable[[Callable[[bytes], object]], object]
 """Hands the chunks of an archive to a function."""

@@ -9,7 +9,7 @@ from pathlib import Path, PurePosixPath
 from typing import IO
 
 from ...errors import Conflict, Unavailable, WorkloadManagerError, printable
-from ._database_logs import list_logs, read_status, refuse_lone_logs
+from ._wal import list_logs, read_status, refuse_lone_logs
 
 TAR_END = bytes(2 * tarfile.BLOCKSIZE)
 _EARLIER_OWNER = "(earlier owner)"  # as in the unpacker of nodes, which takes owners by number and can import nothing

@@ -10,17 +10,16 @@ import msgspec
 
 from ... import drafts, rules
 from ...client import ssh_protocol
-from ...common.words import count, format_bytes
+from ...common.words import brief, count, format_bytes
 from ...drafts.building._folders import PackedFolder, pack_folders
 from ...drafts.building._key_files import KeyDetector, withhold_copied_keys
 from ...drafts.compose._project import VolumeFiles
 from ...drafts.compose.mounts._names import is_of_folder
-from ...drafts.finishing._kept import open_copy
+from ...drafts.sealing._kept import open_copy
 from ...errors import Conflict, NotFound, WorkloadManagerError, printable
 from ...models.manager import Manager
 from ...rules.hosting._uploads import CODE_VOLUME, find_code_report
 from ...rules.reservation._files import describe_file
-from ...schema import brief
 from ...signing import Key
 from .._routes import RemoteWorkload
 from .._tools import ask_node

@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 
 from ... import drafts, rules
+from ...client.status._labels import AppLabel
 from ...common.amounts import size_in
 from ...drafts.backups._app_names import AppKey, AppName
 from ...drafts.backups._restic import delete_snapshots
 from ...errors import Conflict, InputError
 from ...models.replies import ReservationWithStatus
-from ...rules.status._labels import AppLabel
 from ...rules.validation._warnings import describe_files_beside
 from .._app import App
 from .._context import Context

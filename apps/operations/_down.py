@@ -4,14 +4,14 @@ from collections.abc import Collection, Iterator
 from functools import partial
 
 from ... import drafts, rules
+from ...client.status._labels import AppLabel
+from ...client.status._wal import warn_of_shared_logs
 from ...common.words import as_sentence, count, date, is_in
 from ...drafts.compose.mounts._names import is_of_folder
 from ...drafts.revisions._stopping import take_down
 from ...errors import Conflict, InputError, NotFound, PermissionDenied, printable
 from ...models.replies import StatusWorkload
 from ...rules.hosting._option_labels import describe_ports
-from ...rules.status._database_logs import warn_of_shared_logs
-from ...rules.status._labels import AppLabel
 from ...schema import near_miss
 from .._app import App, is_live, name_user, read_app
 from .._context import Context

@@ -3,11 +3,11 @@
 from functools import partial
 
 from ... import rules
+from ...client.status._labels import AppLabel
 from ...common.amounts import duration_in, moment_in
 from ...common.words import as_sentence, date
 from ...errors import Conflict, InputError, printable
 from ...models.replies import SigningProgress
-from ...rules.status._labels import AppLabel
 from ...schema import NOT_SET
 from .._app import App, read_app
 from .._context import Context, refuse_stale_plan

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from time import monotonic
 
 from ... import drafts, rules
+from ...client.status._labels import AppLabel
 from ...drafts.backups._folders import ADD_VOLUME, estimate_kept, require_kept_feature, require_root_size
 from ...drafts.backups._moving import start_replaced
 from ...drafts.backups._sizes import Sizes, fit_sizes
@@ -18,7 +19,6 @@ from ...drafts.revisions._entries import list_uploads
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
-from ...rules.status._labels import AppLabel
 from ...rules.status._phases import read_damage
 from .._app import App, as_app, describe_dead_node, has_cosigners, is_live, select_own_workloads
 from .._context import Context

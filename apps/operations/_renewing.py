@@ -3,13 +3,13 @@
 from dataclasses import replace
 
 from ... import drafts, rules
+from ...client.status._labels import AppLabel
 from ...common.amounts import moment_in
 from ...common.words import date, is_in
 from ...drafts._new_order import add_default_renewal
 from ...errors import Conflict, InputError, PermissionDenied, printable
 from ...models.replies import ReservationWithStatus, Status
 from ...rules.lifecycle._renewing import FOREVER, PERIOD
-from ...rules.status._labels import AppLabel
 from .._app import App, is_live, read_app
 from .._context import Context
 from .._plans import Plan, attach_steps

@@ -7,10 +7,10 @@ from typing import Literal
 
 from ... import drafts, rules
 from ...client import ssh_protocol
+from ...client.status._labels import AppLabel
 from ...drafts.revisions._endings import list_done
 from ...errors import Conflict, Unavailable, WorkloadManagerError
 from ...models.replies import StatusWorkload
-from ...rules.status._labels import AppLabel
 from .._app import App, describe_absent_nodes
 from .._context import Context
 from .._events import Step

@@ -1,9 +1,9 @@
 """Waits for an update that needs its snapshot, and goes on without one if its customer agrees."""
 
 from ... import drafts
+from ...client.status._updates import is_refused_for_snapshot
 from ...drafts.backups._ways_back import describe_last_snapshot
 from ...drafts.revisions._edits import Edit, Edits, edit
-from ...rules.status._updates import is_refused_for_snapshot
 from .._app import App
 from .._context import Context, refuse_stale_plan
 from .._errors import WorkloadsFailed

@@ -6,8 +6,9 @@ from itertools import cycle, islice
 
 from msgspec.structs import replace
 
+from ...common.words import brief
 from ...errors import Conflict, InputError, Internal, NotFound
-from ...schema import Registry, brief
+from ...schema import Registry
 from ...schema._structs import read_origin, set_origin
 from .._restored import read_restored_id
 from .._store import Store

@@ -4,8 +4,8 @@ from shlex import quote
 from typing import NamedTuple
 
 from ... import client, drafts
-from ...address import parse_address, server_beside
 from ...client import invitations
+from ...common.address import parse_address, server_beside
 from ...common.words import date
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable, printable
 from ...models.documents import FarmEntry

@@ -7,9 +7,9 @@ from urllib.parse import urlencode
 from msgspec.structs import replace
 from typer import Argument, Option
 
+from ...client.key_files import KeyFile, key_of
 from ...common.text_files import read_bounded
 from ...errors import InputError, WorkloadManagerError
-from ...key_files import KeyFile, key_of
 from .._command import NewFile, NoPassphrase, command
 from .._files import STANDARD, json_file, open_input, open_output
 from .._key_files import choose_passphrase

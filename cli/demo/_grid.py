@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ...common.guest_secret import provide_guest_secret
 from ...drafts import Publication, complete, make_network
 from ...errors import Conflict
-from ...launcher import start
 from ...rules import PURPOSE_OF, Purpose
 from ...server import Gedis, Http, new_secret
 from ...signing import Key, sign_result
+from ...threebot._launcher import start
 from .._lazy import apps
 from .._simulation import Simulation, offer_everything
 

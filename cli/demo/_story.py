@@ -25,10 +25,10 @@ from ...client import InProgress, NodeAgent, Workload, connect
 from ...common.extras import require_library
 from ...drafts import complete, make_network
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable, WorkloadManagerError
-from ...launcher import start
 from ...models.manager import Manager
 from ...node import Machine, Options, problems
 from ...rules import Purpose
+from ...threebot._launcher import start
 from .._lazy import apps
 from .._simulation import offer_everything, simulated_report
 from .._text import Style, on_screen, paint

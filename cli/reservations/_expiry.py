@@ -61,7 +61,7 @@ def _say_how_to_leave(session: Session, reply: ReservationWithStatus) -> None:
 
 def say_consent(session: Session, until: int) -> None:
     """Say in a plan what its signature for renewals agrees to."""
-    from ...rules.status._renewals import describe_consent  # slow to load
+    from ...client.status._renewals import describe_consent  # slow to load
 
     session.note(describe_consent(until), "")
 
@@ -71,7 +71,7 @@ def say_renewal(session: Session, reply: ReservationWithStatus) -> None:
     renewal = reply.status.renewal
     if not renewal.until or renewal.obstacle:
         return
-    from ...rules.status._renewals import describe_renewals  # slow to load
+    from ...client.status._renewals import describe_renewals  # slow to load
 
     is_default = any(consent.number == 0 for consent in renewal.consents)
     sentence = describe_renewals(renewal.until, renewal.needs, is_default=is_default)

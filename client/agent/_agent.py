@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Self
 
 from ... import signing
+from ...common.words import shown
 from ...errors import InputError, WorkloadManagerError
 from ...models.calls import CallMethods
-from ...schema import shown
 from ._journal import Journal
 from ._long_poll import LongPoll
 from ._reconciler import Reconciler

@@ -5,8 +5,9 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, Protocol, cast
 
+from ...common.words import brief
 from ...rules import embedded_text, parse_gwid
-from ...schema import Enumeration, brief
+from ...schema import Enumeration
 
 MAX_MESSAGE_LENGTH = 1000  # characters in the message of a result
 _WITHOUT_REVISION = {"number": 1, "since": 0, "current": 0}  # until the first change, the server sends none

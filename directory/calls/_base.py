@@ -9,8 +9,8 @@ from concurrent.futures import Future
 from itertools import islice
 from typing import cast
 
-from ...actors import Access, CallActor, Caller, Documents, Role, takes_part
 from ...bcdb import Change, Filter, Reader
+from ...engine import Access, CallActor, Caller, Documents, Role, takes_part
 from ...errors import Conflict, PermissionDenied
 from ...models.documents import NodeEntry
 from ...rules import OPEN, Case, Purpose, Settings, quorum
@@ -39,6 +39,7 @@ class EntryCall(CallActor):
     """The base of the calls. They do not exist if the host has its own phonebook or directory."""
 
     _access = Access.session
+    _service = "directory"
 
     @property
     def _directory(self) -> Directory:

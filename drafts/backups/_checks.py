@@ -16,10 +16,10 @@ from ...rules.hosting._data_copies import HOW_TO_KEEP, list_copied_folders, list
 from ...rules.hosting._uploads import CODE_VOLUME
 from ...rules.reservation._saved_folders import match_services
 from ...rules.validation._end_warnings import ends_too_early
-from ..finishing._kept import has_copy, iter_boxes
-from ..finishing._sources import Sources
+from ..inputs._sources import Sources
 from ..revisions._base import Version, read_present
 from ..revisions._entries import ContainerEntry
+from ..sealing._kept import has_copy, iter_boxes
 from ._folders import KeptSizes, list_declared_folders, list_used_folders, list_volume_names, read_reports
 from ._repository import SESSION_TOKEN
 from ._store import BackupStore, find_store_of

@@ -9,14 +9,12 @@ import msgspec
 
 from ...errors import InputError
 from ...models.documents import Data
-from ...models.fields import ContainerFields, OptionFields, WrittenContainer, WrittenData
 from ...models.manager import Manager
 from ...rules import SOURCE_PREFIX, VOLUMES_FOLDER, File, WorkloadOptions, workloads_of
 from ...rules.reservation._backups import DEFAULT_KEEP_DAYS
 from ...schema import NOT_SET
 from ...signing import Key
-from ..finishing._kept import Kept, open_copy
-from ..finishing._secret_digests import Entry
+from ..fields import ContainerFields, OptionFields, WrittenContainer, WrittenData
 from ..inputs._options import WrittenOptions
 from ..inputs._requirements import image_address
 from ..inputs._spec import Spec, WorkloadSpec
@@ -30,6 +28,8 @@ from ..revisions._entries import (
     list_names,
     list_revisable_ids,
 )
+from ..sealing._kept import Kept, open_copy
+from ..sealing._secret_digests import Entry
 from ._repository import CERTIFICATE, Repository
 
 BACKUP_IMAGE = "restic/restic:0.18.1"

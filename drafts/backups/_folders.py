@@ -22,8 +22,8 @@ from ...rules import (
 from ...rules.hosting._uploads import CODE_VOLUME
 from ...rules.reservation._backups import KEPT_FEATURE
 from ...rules.reservation._saved_folders import Transfer, add_kept, list_transfers, match_services, read_layouts
-from ..finishing._images import ImageSettings
-from ..finishing._sources import Sources
+from ..images._checks import ImageSettings
+from ..inputs._sources import Sources
 from ..revisions._base import RevisionBase, Version
 
 KeptSizes = Mapping[str, Mapping[str, int]]

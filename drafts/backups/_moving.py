@@ -9,8 +9,7 @@ from ...models.manager import Manager
 from ...rules import Restore, read_resumed
 from .._carrying import record_sharing
 from .._plan import Plan, Running, plan
-from ..finishing._kept import make_copies, open_copy
-from ..finishing._sources import Sources
+from ..inputs._sources import Sources
 from ..inputs._types import RevisionFields
 from ..revisions._base import Customer, RevisionBase
 from ..revisions._data import HIDE_DATA
@@ -18,6 +17,7 @@ from ..revisions._edits import copy_current
 from ..revisions._entries import ensure_options
 from ..revisions._matching import FIXED_KINDS
 from ..revisions._propose import Change, label_of, propose
+from ..sealing._kept import make_copies, open_copy
 from ._checks import list_code_folders, list_loose_folders
 from ._container import add_to_revision, carry_over
 from ._copy import Copy, find_missing_folders, renumber

@@ -5,17 +5,17 @@ from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from functools import partial
 
+from ...client.status._labels import AppLabel
 from ...errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import Revision
 from ...rules import Manifest
 from ...rules.reservation._backups import EarlierText
-from ...rules.status._labels import AppLabel
 from ...signing import Key
-from ..finishing._kept import Kept, open_copy
 from ..revisions._base import Customer, Version, is_signed_by, read_digests
 from ..revisions._entries import ContainerEntry
 from ..revisions._rollback import RollbackTarget, read_target
+from ..sealing._kept import Kept, open_copy
 from ._container import read_repository
 from ._repository import Repository
 from ._snapshots import list_own_points

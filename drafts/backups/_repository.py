@@ -12,9 +12,9 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 from urllib.parse import unquote
 
+from ...client.web_names import label_from
 from ...errors import InputError
 from ...signing import Key
-from ..inputs._site_syntax import label_from
 
 PASSWORD = "RESTIC_PASSWORD"  # noqa: S105 - the name of a variable, as are the next three
 REST_USER = "RESTIC_REST_USERNAME"

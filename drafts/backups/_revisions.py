@@ -8,19 +8,19 @@ from dataclasses import replace
 import msgspec
 
 from ...errors import Conflict, InputError, NotFound
-from ...models.fields import MountFields
 from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
 from ...rules import SOURCE_PREFIX, Restore, parse_gwid, with_fields
 from ...rules.status._workloads import refine_status
 from ...signing import Key
-from ..finishing._kept import iter_boxes, make_copies, open_copy
+from ..fields import MountFields
 from ..inputs._types import RevisionFields
 from ..revisions._base import Customer, RevisionBase, Version, is_signed_by
 from ..revisions._data import add_data_plan
 from ..revisions._edits import copy_current, seal_for
 from ..revisions._propose import DELETE_DATA, Change, json_of, propose
 from ..revisions._rollback import add_rollback_data_plan, has_changed_since, roll_back_data
+from ..sealing._kept import iter_boxes, make_copies, open_copy
 from ._checks import review_backups
 from ._container import Backups, add_to_revision, carry_over, write_login
 from ._folders import ADD_VOLUME, Saved, list_used_folders, require_kept_feature, review_restore

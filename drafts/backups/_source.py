@@ -6,12 +6,12 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Self
 
+from ...client.status._updates import find_way_back
 from ...common.words import moment, time_left
 from ...errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from ...rules import Manifest, Restore, with_fields
-from ...rules.status._updates import find_way_back
 from ...signing import Key
 from ..revisions._endings import list_done
 from ._app_names import AppKey, find_app, identify_app

@@ -5,16 +5,16 @@ import hashlib
 from importlib.resources import files
 from typing import NamedTuple
 
+from ...client.status._labels import AppLabel
 from ...errors import Conflict, NotFound, printable
 from ...models.documents import Reservation
-from ...models.fields import OptionFields, WrittenContainer, WrittenVolume
 from ...models.manager import Manager
 from ...models.replies import Status
 from ...rules import LIVE, list_ended_nodes
 from ...rules.reservation._relatives import STORE_LOGINS
-from ...rules.status._labels import AppLabel
 from ...schema import near_miss
 from .._identity import list_reservations
+from ..fields import OptionFields, WrittenContainer, WrittenVolume
 from ..inputs._options import WrittenOptions
 from ..inputs._requirements import image_address
 from ..inputs._site_syntax import Publication

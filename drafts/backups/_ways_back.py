@@ -4,6 +4,8 @@ import json
 from collections.abc import Iterator
 from dataclasses import replace
 
+from ...client.status._earlier_versions import runs_earlier_version
+from ...client.status._updates import describe_kept_shares, list_writable_shares, select_versions
 from ...common.words import moment, time_left
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
@@ -12,8 +14,6 @@ from ...rules.hosting._signed_text import NEEDS_SNAPSHOT, append_field, read_nee
 from ...rules.reservation._backups import find_last_sound
 from ...rules.reservation._reports import read_backup_report
 from ...rules.status._backups import is_failed_backup
-from ...rules.status._earlier_versions import runs_earlier_version
-from ...rules.status._updates import describe_kept_shares, list_writable_shares, select_versions
 from ..inputs._types import as_signed
 from ..revisions._propose import Change
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
+from ...common.words import brief
 from ...errors import InputError, Problem, Unavailable
 from ...models.manager import Manager
 from ...models.replies import FoundNode
@@ -19,11 +20,10 @@ from ...rules.hosting._uploads import (
     is_uploaded,
     read_image_digest,
 )
-from ...schema import brief
 from ..compose import Build, Project, Service
 from ..compose._folder import ENV_FILES, GIT
-from ..finishing._images import ask_about
-from ..finishing._sources import Sources
+from ..images._checks import ask_about
+from ..inputs._sources import Sources
 from ..placement._nodes import find_node
 from ..revisions._base import RevisionBase
 from ._builder import Builder, Job

@@ -22,8 +22,8 @@ from typing import NamedTuple
 
 from ...common.paths import path_exists
 from ...common.text_files import read_small_file
+from ...common.words import brief
 from ...errors import InputError, Unavailable
-from ...schema import brief
 from ..compose import Build
 from ..compose._folder import ENV_FILES, GIT
 from ._dockerfile import DOCKERFILES, Dockerfile

@@ -4,6 +4,7 @@ import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
+from ...common.words import brief
 from ...errors import Conflict, InputError, printable
 from ...rules import File
 from ...rules.reservation._files import (
@@ -15,7 +16,6 @@ from ...rules.reservation._files import (
     describe_file,
     digest_index,
 )
-from ...schema import brief
 from ..compose import Project, Service
 from ..compose._folder import Folder, LocalFile
 from ..compose._project import Upload

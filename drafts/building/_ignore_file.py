@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
+from ...common.words import brief
 from ...errors import InputError
-from ...schema import brief
 
 IGNORE_FILES = (".dockerignore", ".containerignore")
 

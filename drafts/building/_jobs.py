@@ -4,10 +4,10 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from ...common.words import brief
 from ...errors import Conflict, Unavailable
 from ...rules import find_mountpoint
 from ...rules.hosting._uploads import is_uploaded
-from ...schema import brief
 from ._builder import Builder, Built, Job, Report
 from ._names import SCHEME
 from ._saved import SavedImage

@@ -5,8 +5,8 @@ from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
 
+from ...client.key_files import key_of
 from ...errors import InputError, PermissionDenied
-from ...key_files import key_of
 from ...models.manager import Manager
 from ..compose import Project, Service
 

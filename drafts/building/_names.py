@@ -8,10 +8,10 @@ The tag in ``image`` is never pushed. Otherwise the next `up` could pull it, and
 
 import re
 
+from ...common.words import brief
 from ...errors import InputError
 from ...rules import IMAGE_NAME
 from ...rules.hosting._uploads import UPLOADED, is_uploaded
-from ...schema import brief
 
 SCHEME = "docker://"
 FINGERPRINT_DIGITS = 12

@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
+from ...common.words import brief
 from ...rules import Settings
-from ...schema import brief
 from ..inputs._variables import is_password_name
 from . import _keys as keys
 from ._interpolation import Value

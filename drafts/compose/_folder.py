@@ -11,11 +11,11 @@ from itertools import islice
 from pathlib import Path, PurePosixPath
 from typing import BinaryIO, Literal, NamedTuple
 
+from ...common.words import brief
 from ...errors import InputError
 from ...rules import File
 from ...rules.hosting._data_layout import RECORD_FOLDER
 from ...rules.reservation._files import MAX_PROJECT_FILES
-from ...schema import brief
 
 COMPOSE_FILES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 OVERRIDE_FILES = (

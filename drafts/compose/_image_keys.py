@@ -6,9 +6,9 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import PurePosixPath
 
+from ...common.words import brief
 from ...errors import InputError
 from ...rules import find_mountpoint
-from ...schema import brief
 from ..building._dockerfile import DOCKERFILES, Dockerfile
 from ..building._ignore_file import IGNORE_FILES, IgnoreFile
 from ..building._names import name_repository

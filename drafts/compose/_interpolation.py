@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 
 from ...common.text_files import unseen_near
+from ...common.words import brief
 from ...errors import InputError, Problem
-from ...schema import brief
 
 SET_VARIABLE = "set it in .env, or export it"
 

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
+from ...common.words import brief
 from ...errors import InputError, Problem
-from ...schema import brief
 from ._environment import holds_password
 from ._folder import folder_of
 from ._load import read_with

@@ -2,8 +2,8 @@
 
 import re
 
+from ...common.words import brief
 from ...rules.reservation._options import CAPABILITIES, MAX_PROCESSES
-from ...schema import brief
 from . import _keys as keys
 from ._project import Service
 from ._reader import Reader

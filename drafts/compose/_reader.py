@@ -8,8 +8,9 @@ from typing import NamedTuple
 
 from ...common.amounts import truth_in
 from ...common.text_files import text_of, unseen_near
+from ...common.words import brief
 from ...errors import InputError, Problem
-from ...schema import brief, closest
+from ...schema import closest
 from ._folder import Folder
 from ._interpolation import SET_VARIABLE, Value, assignments, interpolated, raw_assignments
 from ._keys import Keys

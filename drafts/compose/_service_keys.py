@@ -8,10 +8,10 @@ from math import ceil
 from typing import Any
 
 from ...common.amounts import bytes_in, millicores_in, seconds_in, size_in
+from ...common.words import brief
 from ...errors import InputError
 from ...rules import MAX_GRACE_PERIOD
 from ...rules.reservation._options import HOST_ALIAS
-from ...schema import brief
 from ..inputs._options import signal_in, whole_number
 from ..inputs._site_syntax import MAX_PORT, NOT_HTTP, tcp_ports_in
 from . import _keys as keys

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator
 
+from ...common.words import brief
 from ...errors import Problem
 from ...rules.hosting._signed_text import Sharing
-from ...schema import brief
 from ..inputs._options import WrittenOptions
 from ..inputs._spec import LEAST_SIZE, Need, Spec, WorkloadSpec, describe_sealed
 from ._project import Project, Reading, Service, Volume

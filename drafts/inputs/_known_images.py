@@ -7,7 +7,8 @@ own network. For all other images, the node reports the data folders once they r
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
-from ...rules import find_mountpoint, list_known_folders
+from ...rules import find_mountpoint
+from ..revisions._data_plan import list_known_folders
 
 
 class KnownImage(NamedTuple):

@@ -4,11 +4,11 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from shlex import quote
 
+from ...client.status._labels import AppLabel
 from ...errors import InputError, NotFound, WorkloadManagerError, printable
 from ...models.documents import FarmEntry, UserEntry
 from ...models.manager import Manager
 from ...rules import format_gwid, parse_gwid
-from ...rules.status._labels import AppLabel
 from ...schema import near_miss
 
 _MAX_DIGITS = 10

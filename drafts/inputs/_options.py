@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import Any
 
 from ...common.amounts import bytes_in, seconds_in, truth_in
+from ...common.words import brief
 from ...errors import InputError, Problem
 from ...rules import MAX_FILES_BYTES, File, Healthcheck, RegistryLogin
-from ...schema import brief, near_miss
+from ...schema import near_miss
 from ._variables import interpolate, split_command, variables_in
 
 type ReadFile = Callable[[str], File]

@@ -7,8 +7,8 @@ data. The ``as_`` functions lead from the one to the other: each returns its arg
 from collections.abc import Mapping, Sequence
 from typing import Any, NotRequired, TypedDict, cast
 
-from ...models.fields import DataFields, HeadingFields, ListedOptions, SiteFields, WrittenContainer, WrittenData
 from ...rules import Site
+from ..fields import DataFields, HeadingFields, ListedOptions, SiteFields, WrittenContainer, WrittenData
 
 type Fields = dict[str, Any]
 """A reservation, or a part of one, as plain data."""

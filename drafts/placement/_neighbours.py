@@ -5,13 +5,13 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
+from ...client.status._labels import AppLabel, is_incoming
+from ...client.status._reach import read_reach
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_nodes
 from ...models.replies import Status
 from ...rules import LIVE, WorkloadOptions
-from ...rules.status._labels import AppLabel, is_incoming
-from ...rules.status._reach import read_reach
 from ..inputs._requirements import Requirements
 from ..inputs._spec import Spec
 

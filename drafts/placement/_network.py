@@ -20,10 +20,10 @@ from nacl.public import PrivateKey
 
 from ...errors import Conflict, InputError, NotFound
 from ...models.documents import Data, NodeEntry
-from ...models.fields import NetworkFields, PeerFields
 from ...rules import client_peers, is_endpoint, node_key
 from ...schema import to_dict
 from ...signing import seal
+from ..fields import NetworkFields, PeerFields
 
 NodeOf = Callable[[str], NodeEntry]
 """Returns a node of the directory by its id."""

@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 from ...errors import InputError, NotFound, Unavailable
 from ...models.documents import Data
-from ...models.fields import DataFields
 from ...models.manager import Manager
 from ...models.replies import FoundNode
+from ..fields import DataFields
 from ..inputs._requirements import Part, Requirements
 from ..inputs._spec import Spec, WorkloadSpec
 from ..inputs._types import Fields

@@ -11,11 +11,12 @@ from dataclasses import replace
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
+from ...client.web_names import label_from
 from ...errors import InputError, Problem
 from ...models.manager import Manager
 from ...models.replies import StatusSite
 from ...rules import MAX_SITES, Site, SiteStatus, is_below
-from ..inputs._site_syntax import NOT_HTTP, TOO_MANY, Publication, label_from
+from ..inputs._site_syntax import NOT_HTTP, TOO_MANY, Publication
 from ..inputs._types import Fields
 from ._gateways import Gateways
 from ._network import gateway_hosts, is_behind_nat

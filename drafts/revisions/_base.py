@@ -9,22 +9,22 @@ from typing import Any, NamedTuple, Self
 import msgspec
 
 from ... import rules
+from ...client.status._labels import AppLabel
 from ...errors import Conflict
 from ...models.documents import Data
-from ...models.fields import ContainerFields, DataFields, ListedOptions, VolumeFields, WrittenData
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision
 from ...rules.hosting._signed_text import Sharing, read_awaits_data, read_down, read_sharing
 from ...rules.reservation._reports import list_pooled_ids
-from ...rules.status._labels import AppLabel
 from ...rules.status._workloads import refine_status
 from ...rules.validation._moving_in import NOT_FILLED
 from ...schema import to_dict
 from ...signing import Key, verify
-from ..finishing._secret_digests import Entry
+from ..fields import ContainerFields, DataFields, ListedOptions, VolumeFields, WrittenData
 from ..inputs._defaults import DATA, DATA_MODEL, KINDS, complete
 from ..inputs._site_syntax import tcp_ports_in
 from ..inputs._types import SignedFields, as_signed, as_written_container
+from ..sealing._secret_digests import Entry
 from ._devices import Device, devices_in
 from ._entries import ContainerEntry, TypedEntry, VolumeEntry, list_uploads
 

@@ -8,12 +8,13 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from shlex import quote
 
+from ...client.status._wal import is_log_label
+from ...common.words import brief
 from ...errors import Conflict, WorkloadManagerError, printable
-from ...rules import DataChange, format_gwid, report_of
+from ...rules import format_gwid, report_of
 from ...rules.hosting._data_copies import HOW_TO_KEEP
 from ...rules.hosting._signed_text import DELETE_LOGS, append_field
-from ...rules.status._database_logs import is_log_label
-from ...schema import brief
+from ._data_plan import DataChange
 from ._propose import DELETE_DATA, Change
 
 _NO_DATA = ("__pycache__", "node_modules", ".venv", ".next", ".nuxt", ".cache", ".pyc", ".pid")

@@ -9,15 +9,18 @@ from shlex import quote
 import msgspec
 
 from ... import rules
+from ...common.words import brief
 from ...errors import Conflict, InputError, printable
 from ...models.manager import Manager
 from ...rules import WorkloadOptions
 from ...rules.hosting._data_copies import list_copies
 from ...rules.hosting._data_layout import has_database_name, is_within, names_folder
 from ...rules.validation._common_files import refuse_new_rivals
-from ...schema import brief, to_dict
+from ...schema import to_dict
 from ..placement._nodes import features_of
 from ._base import data_in
+from ._data_plan import DataChange, Revising, list_images_to_inspect, plan_data
+from ._password_warnings import warn_of_passwords
 from ._propose import Change
 from ._running import add_running
 
@@ -45,20 +48,20 @@ def add_data_plan(manager: Manager, change: Change, find_folders: FindFolders, *
     if not change.text:
         return change
     before, after = _list_versions(manager, change)
-    revising = rules.Revising(change.present.reply.reservation, before, after)
-    found = {ref.workload_id: find_folders(to_dict(ref.container)) for ref in rules.list_images_to_inspect(revising)}
-    data = rules.plan_data(revising, {number: folders for number, folders in found.items() if folders is not None})
+    revising = Revising(change.present.reply.reservation, before, after)
+    found = {ref.workload_id: find_folders(to_dict(ref.container)) for ref in list_images_to_inspect(revising)}
+    data = plan_data(revising, {number: folders for number, folders in found.items() if folders is not None})
     data = [_limit_to_node(manager, revising, folder) for folder in data]
     if is_from_file:
         data = [_add_way_along(change, revising, folder) for folder in data]
     unasked = [folder for folder in data if folder.is_hidden and not (is_from_file and folder.fate == "unmounted")]
-    remarks = [*change.remarks, *rules.warn_of_passwords(revising, change.present.label.name_workload)]
+    remarks = [*change.remarks, *warn_of_passwords(revising, change.present.label.name_workload)]
     if is_from_file:
         remarks += _name_lost_files(manager, change)
     return replace(change, data=data, unasked=unasked, remarks=remarks)
 
 
-def _limit_to_node(manager: Manager, revising: rules.Revising, folder: rules.DataChange) -> rules.DataChange:
+def _limit_to_node(manager: Manager, revising: Revising, folder: DataChange) -> DataChange:
     """Return what really becomes of a folder. A node without ``mounts`` fills only a volume at the same path."""
     if folder.fate != "moved":
         return folder
@@ -72,7 +75,7 @@ def _limit_to_node(manager: Manager, revising: rules.Revising, folder: rules.Dat
     return folder._replace(fate="abandoned", reason="goes out of sight: its node moves it only once it is upgraded")
 
 
-def _add_way_along(change: Change, revising: rules.Revising, folder: rules.DataChange) -> rules.DataChange:
+def _add_way_along(change: Change, revising: Revising, folder: DataChange) -> DataChange:
     """Add how to bring a single file to or from the volume of its folder. The export of that has its logs and owner."""
     versions = [ref for ref in (*revising.before, *revising.after) if ref.workload_id == folder.workload_id]
     parent = posixpath.dirname(folder.path)

@@ -14,8 +14,8 @@ from ipaddress import ip_network
 from typing import NamedTuple
 
 from ...models.documents import Data
-from ...models.fields import NetworkFields, PeerFields
 from ...rules import client_peers, read_device_labels
+from ..fields import NetworkFields, PeerFields
 from ..inputs._types import DeviceFields, Fields
 
 

@@ -10,12 +10,9 @@ from dataclasses import dataclass, field, replace
 from math import ceil
 
 from ...errors import Conflict, InputError, NotFound
-from ...models.fields import OptionFields
 from ...models.manager import Manager
 from ...rules import MAX_DEVICE_NAME, Site, registry_of
-from ..finishing._kept import Kept
-from ..finishing._passwords import seems_to_hold_password
-from ..finishing._secret_digests import Entry, has_unknown_box
+from ..fields import OptionFields
 from ..inputs._defaults import names_in
 from ..inputs._site_syntax import Publication
 from ..inputs._types import RevisionFields, SignedFields, as_signed
@@ -24,6 +21,9 @@ from ..placement._gateways import Gateways
 from ..placement._network import add_peer, entrance_of, sealed
 from ..placement._place import members_in
 from ..placement._sites import Defaults, publish
+from ..sealing._kept import Kept
+from ..sealing._passwords import seems_to_hold_password
+from ..sealing._secret_digests import Entry, has_unknown_box
 from ._base import RevisionBase
 from ._data import add_data_plan, check_writers
 from ._devices import Device, remove_peer

@@ -3,7 +3,7 @@
 from contextlib import suppress
 
 from ...errors import NotFound
-from ...models.fields import NetworkFields
+from ..fields import NetworkFields
 from ..placement._network import NodeOf, find_current_host
 
 

@@ -3,10 +3,10 @@
 from collections.abc import Collection
 from typing import Self, cast
 
-from ...models.fields import ContainerFields, DataFields, ListedOptions, OptionFields, VolumeFields
 from ...rules.hosting._uploads import is_uploaded, read_image_digest
-from ..finishing._secret_digests import Entry
+from ..fields import ContainerFields, DataFields, ListedOptions, OptionFields, VolumeFields
 from ..inputs._types import RevisionFields
+from ..sealing._secret_digests import Entry
 
 
 class TypedEntry[Workload: ContainerFields | VolumeFields](Entry):

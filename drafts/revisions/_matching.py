@@ -9,12 +9,12 @@ from typing import Final, NamedTuple
 
 from ...errors import Problem
 from ...models.documents import Data
-from ...models.fields import ContainerFields, VolumeFields, WrittenContainer, WrittenVolume
 from ...models.manager import Manager
 from ...rules import registry_of
 from ...schema import NOT_SET
 from ..building._names import read_fingerprint
-from ..finishing._images import Logins, StoredLogins
+from ..fields import ContainerFields, VolumeFields, WrittenContainer, WrittenVolume
+from ..images._checks import Logins, StoredLogins
 from ..inputs._defaults import DATA, KINDS
 from ..inputs._order_file import MOMENTS
 from ..inputs._spec import LEAST_SIZE, Need, Spec, WorkloadSpec

@@ -5,10 +5,10 @@ from collections.abc import Mapping
 import msgspec
 
 from ...errors import InputError, printable
-from ...models.fields import ContainerFields
 from ...models.manager import Manager
 from ...rules import Resources, WorkloadOptions, find_mountpoint, format_gwid, list_folders_without_volume, report_of
 from ...rules.hosting._data_copies import list_copies
+from ..fields import ContainerFields
 from ..inputs._requirements import Part
 from ..inputs._types import RevisionFields
 from ..placement._nodes import place_on

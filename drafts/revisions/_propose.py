@@ -10,17 +10,18 @@ from warnings import warn
 import msgspec
 
 from ...errors import Conflict, InputError, Problem, printable
-from ...models.fields import DataFields
 from ...models.manager import Manager
 from ...models.replies import Revision
-from ...rules import DataChange, SiteStatus, format_gwid
+from ...rules import SiteStatus, format_gwid
 from ...rules.hosting._uploads import CODE_VOLUME, is_uploaded
 from ...schema import near_miss
 from ...signing import sign
 from ..backups._container import follow_app
-from ..finishing._kept import select_copies
+from ..fields import DataFields
 from ..inputs._types import PriceFields, RevisionFields, SignedFields
+from ..sealing._kept import select_copies
 from ._base import Customer, RevisionBase, Version
+from ._data_plan import DataChange
 from ._devices import copy_peer, remove_peer
 from ._entries import VolumeEntry, list_revisable_ids
 from ._sharing import check_folders, describe_sharing, refuse_start_without_folders

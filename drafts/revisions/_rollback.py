@@ -6,21 +6,22 @@ from dataclasses import replace
 from itertools import count
 from typing import NamedTuple
 
+from ...client.status._labels import AppLabel
 from ...errors import Conflict, InputError
-from ...models.fields import ContainerFields, OptionFields, WrittenData
 from ...models.manager import Manager
 from ...models.replies import Revision
-from ...rules import list_known_folders, parse_gwid
-from ...rules.status._labels import AppLabel
+from ...rules import parse_gwid
 from ..backups._container import add_to_revision, carry_over
-from ..finishing._images import ImageSettings
-from ..finishing._kept import Kept, drop_known
-from ..finishing._sources import Sources
+from ..fields import ContainerFields, OptionFields, WrittenData
+from ..images._checks import ImageSettings
 from ..inputs._defaults import NO_ADDRESS
+from ..inputs._sources import Sources
 from ..inputs._types import RevisionFields, as_written_container
+from ..sealing._kept import Kept, drop_known
 from ._base import Customer, RevisionBase, Version, complete_data, is_signed_by, read_digests
 from ._code_folders import select_workloads
 from ._data import FindFolders, add_data_plan, warn_of_returning_files
+from ._data_plan import list_known_folders
 from ._endings import list_done
 from ._entries import ContainerEntry, list_revisable_ids
 from ._mounts import keep_filled_volumes

@@ -5,11 +5,11 @@ from copy import deepcopy
 from dataclasses import replace
 from functools import cache
 
+from ...client.status._earlier_versions import find_last_run, list_earlier_revisions
 from ...models.manager import Manager
 from ...models.replies import StatusWorkload
 from ...rules import image_form, parse_gwid, report_of
-from ...rules.status._earlier_versions import find_last_run, list_earlier_revisions
-from ..finishing._kept import drop_known
+from ..sealing._kept import drop_known
 from ._base import Customer, RevisionBase, Version, is_signed_by
 from ._entries import ContainerEntry
 

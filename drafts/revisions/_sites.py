@@ -3,13 +3,13 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from ...client.web_names import web_name
 from ...errors import InputError, printable
 from ...models.manager import Manager
 from ...rules import Site, SiteStatus, format_gwid, is_below, proof_of, sites_of
 from ...rules.hosting._signed_text import read_listed_names
 from ...schema import near_miss
 from ..inputs._defaults import names_in
-from ..inputs._site_syntax import web_name
 from ..inputs._types import Fields, as_signed
 from ..placement._gateways import Gateways
 from ..placement._place import members_in

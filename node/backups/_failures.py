@@ -5,9 +5,9 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 
+from ...common.words import brief
 from ...errors import InputError, in_words
 from ...rules.reservation._backups import DAMAGED
-from ...schema import brief
 from ._scratch import SPARE_CACHE
 
 # Exit statuses of restic.

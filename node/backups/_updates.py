@@ -12,10 +12,10 @@ import msgspec
 from msgspec.structs import replace
 
 from ...client import InProgress
+from ...client.status._updates import UpdateReport, WayBack, list_writable_shares
 from ...common.words import HOUR
 from ...rules import Snapshot
 from ...rules.reservation._backups import find_last_sound
-from ...rules.status._updates import UpdateReport, WayBack, list_writable_shares
 from ..system._exits import load_runs
 from ..system._migrations import identify_program, load_migrations
 from ..system._tasks import Task

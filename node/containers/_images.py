@@ -18,8 +18,9 @@ from typing import Annotated, Any, TypedDict
 
 import msgspec
 
+from ...client.status._pulls import parse_pull
 from ...common.platforms import ARCHITECTURE, list_platforms
-from ...rules import Healthcheck, RegistryLogin, parse_pull
+from ...rules import Healthcheck, RegistryLogin
 from ...rules.hosting._uploads import is_uploaded, read_image_digest
 from ..system._podman import Podman, PodmanHangs
 from ..system._podman_storage import Storage

@@ -7,8 +7,8 @@ request for that as another pull. If a podman draws other bars, the pull works a
 import re
 from typing import NamedTuple
 
+from ...client.status._pulls import Pull, describe_pull
 from ...common.amounts import bytes_in
-from ...rules import Pull, describe_pull
 
 UNPACKING = "unpacking the image {}"
 

@@ -21,7 +21,7 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from ... import image_registry
+from ...client import image_registry
 from ...common.platforms import ARCHITECTURE, list_platforms, read_levels
 from ...rules import IMAGE_NAME, RegistryLogin, may_pull_from, registry_of
 from ..network._lan import Lan, resolve

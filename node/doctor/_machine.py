@@ -19,8 +19,8 @@ from ...host import Check, State
 from ..firewalls._listeners import find_rivals
 from ..firewalls._openings import Needs, UnknownRule, describe_blockages, find_possible_blockages
 from ..gateway._caddy import PORTS, read_setup
+from ..network._open_ports import read_open_ports
 from ..network._segments import RULES as SEGMENT_RULES
-from ..reach._ports import read_open_ports
 from ..ssh import check_port
 from ..system._loop_disks import make_traversable
 from ..system._podman_storage import machine_settings

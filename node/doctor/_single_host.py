@@ -7,7 +7,7 @@ from pathlib import Path
 from secrets import token_hex
 from shutil import disk_usage
 
-from ...address import DEFAULT_PORT, is_loopback
+from ...common.address import DEFAULT_PORT, is_loopback
 from ...host import Check, State
 from ..gateway._caddy import is_own_address, port_problem
 from ..gateway._dns import NoAnswer, ipv6_addresses, look_up

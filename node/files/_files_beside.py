@@ -14,8 +14,8 @@ from ..containers._volume_anonymous import path_of, unmounted_volumes
 from ..containers._volume_populate import open_folder, path_to
 from ..system._workload import LocalWorkload, Record
 from ._copies import load_copies
-from ._loans import find_own_home, list_databases, list_volumes, load_loans
-from ._log_files import open_logs
+from ._wal_files import open_logs
+from ._wal_locations import find_own_home, list_databases, list_volumes, load_loans
 from ._written import has_data
 
 _MAX_NAMED = 8  # other files beside one database

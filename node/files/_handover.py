@@ -16,9 +16,9 @@ from ...rules import Move, find_mountpoint
 from ...rules.hosting._data_layout import is_within
 from ..containers._data_locations import Homes
 from ..containers._volume_populate import make_folder, open_folder, path_to
-from ..filling._mounts import FilledMounts
 from ..system._workload import LocalWorkload
 from ._copies import Copies, Copy, list_written_folders, load_copies, save_copies
+from .syncing._mounts import FilledMounts
 
 MountRoot = Callable[[LocalWorkload], AbstractContextManager[Path]]
 """Mounts the root file system of an earlier version."""

@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 
-from ...address import DEFAULT_PORT
+from ...common.address import DEFAULT_PORT
 from ..gateway._caddy import PORTS, UID
 from ..network._firewall import SSH_MARK
 from ..network._forwarding import Port

@@ -19,10 +19,10 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ...client import InProgress
-from ...drafts import web_name
+from ...client.web_names import web_name
+from ...common.words import brief
 from ...errors import InputError, Unavailable, in_words
 from ...rules import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, routes_in
-from ...schema import brief
 from ..network._networks import NetworkManager
 from ..system._workload import LocalWorkload
 from ._caddy import REFUSAL_PAUSE, Caddy, accepts, is_own_address, names_folder

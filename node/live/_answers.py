@@ -1,4 +1,4 @@
-"""Writes and encrypts the answer to a grant. ``web/static/logs.js`` reads it."""
+"""Writes and encrypts the answer to a grant. ``server/dashboard/static/logs.js`` reads it."""
 
 import base64
 import re

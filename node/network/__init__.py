@@ -5,6 +5,9 @@ from other networks, the host and the LAN (`_lan`). `_log_server` serves logs in
 traffic, and `_destinations` notes where that goes. `_addresses` chooses the addresses between it and the host.
 `_forwarding` leads open ports to its containers, and `_conntrack` ends the connections that lead elsewhere.
 `_resolvers` finds the name server that works.
+
+`_container_access` gives a container its open ports and shared networks. `_open_ports` knows who has which port,
+`_shared_members` who is in which network, and `_shared_router` connects those.
 """
 
 __all__: list[str] = []

@@ -10,7 +10,7 @@ from contextlib import suppress
 from ipaddress import IPv4Network
 from typing import NamedTuple
 
-from ...address import CONTAINER_RESOLVER
+from ...common.address import CONTAINER_RESOLVER
 from ..system._process import ip
 from ._lan import HOST_VETH_PREFIX
 from ._resolvers import list_resolvers

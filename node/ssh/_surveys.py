@@ -11,7 +11,7 @@ from ...errors import InputError, NotFound, Unavailable
 from ...rules.reservation._files import MAX_INDEX_BYTES
 from ..containers._arguments import normal_path
 from ..containers._volume_populate import lock_volume
-from ..filling._filling import Filling
+from ..files.syncing._merge import Filling
 from ..system._workload import LocalWorkload
 from ._work import Work
 

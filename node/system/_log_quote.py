@@ -3,8 +3,8 @@
 import re
 from collections.abc import Sequence
 
+from ...common.words import brief
 from ...rules.reservation._reports import SKIPPED_LINES
-from ...schema import brief
 
 SEARCHED_LINES = 200  # at the end of a log
 

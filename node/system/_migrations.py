@@ -8,9 +8,9 @@ import logging
 import msgspec
 from msgspec.structs import replace
 
+from ...client.status._updates import select_versions
 from ...common.private_files import replace_private_file
 from ...errors import in_words
-from ...rules.status._updates import select_versions
 from ._process import short_hash
 from ._workload import LocalWorkload, Record
 

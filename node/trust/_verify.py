@@ -15,13 +15,14 @@ from typing import Any, cast
 
 from ... import rules
 from ...client import Workload
+from ...common.words import brief
 from ...errors import InputError, NotFound, PermissionDenied, Unavailable
 from ...models.documents import Data, Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationKeys, Revision
 from ...rules import Case, with_fields
 from ...rules.reservation._signatures import verify_text
-from ...schema import Registry, Schema, brief
+from ...schema import Registry, Schema
 from ._store import TRUST_FILE, Customer, Origin, Text, TrustStore
 
 logger = logging.getLogger(__name__)

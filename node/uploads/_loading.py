@@ -10,7 +10,7 @@ from ...rules.hosting._uploads import AWAITS_FILES, AWAITS_UPLOAD, CODE_VOLUME
 from ...rules.reservation._files import FileVersion
 from ..backups._app import App
 from ..backups._apps import Apps
-from ..filling._sent_files import SentFiles
+from ..files.syncing._sent_files import SentFiles
 from ..system._tasks import Task
 from ..system._workload import Record
 from ._store import DamagedBlob

@@ -7,9 +7,8 @@ import posixpath
 import re
 from collections.abc import Iterator, Mapping
 
-from ...common.words import DAY
+from ...common.words import DAY, brief
 from ...errors import Problem
-from ...schema import brief
 from ..reservation._backups import SNAPSHOT_ID, VOLUMES_FOLDER
 from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind

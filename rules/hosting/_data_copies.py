@@ -3,8 +3,8 @@
 import posixpath
 from collections.abc import Iterable
 
+from ...common.words import brief
 from ...models.documents import Container
-from ...schema import brief
 from ..reservation._options import ContainerReport, WorkloadOptions
 from ._build_record import BuildRecord
 from ._data_layout import find_mountpoint, is_within

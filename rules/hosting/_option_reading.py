@@ -6,8 +6,9 @@ from typing import Any, Literal, get_args, get_origin
 
 import msgspec
 
+from ...common.words import brief
 from ...errors import InputError, Problem
-from ...schema import brief, closest
+from ...schema import closest
 from ..reservation._options import OPTIONS_PATH, SEALABLE, Options, WorkloadOptions
 from ..reservation._terms import Site
 from ._option_checks import check_fields

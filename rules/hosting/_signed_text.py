@@ -22,8 +22,9 @@ from typing import Annotated, Any
 
 import msgspec
 
+from ...common.words import brief
 from ...errors import InputError, Problem
-from ...schema import NOT_SET, brief
+from ...schema import NOT_SET
 from ..reservation._options import Options
 from ..reservation._terms import Price, Sites
 from ._option_reading import parse_json_object, read_options

@@ -5,9 +5,9 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
 
+from ...common.words import brief
 from ...errors import Problem
 from ...models.documents import Data
-from ...schema import brief
 from ..reservation._formats import is_port, read_address
 from ..reservation._terms import Site, Sites
 from ._offers import AVAILABLE, Availability

@@ -3,7 +3,7 @@
 The first lines of the docstrings are printed on the page ``docs/reference/states.md``.
 """
 
-from ...schema import brief
+from ...common.words import brief
 from ..money._bills import MAX_WAIT
 from ..money._due import awaited_farmers
 from ..money._refunds import describe_debt, list_repayments, refunds_of, waive_refund

@@ -3,8 +3,8 @@
 The first lines of the docstrings are printed on the page ``docs/reference/states.md``.
 """
 
+from ...common.words import brief
 from ...errors import Conflict
-from ...schema import brief
 from ..reservation._case import Case, Placement, Step
 from ..reservation._enums import WorkloadKind
 from ..reservation._formats import format_gwid

@@ -10,9 +10,10 @@ from typing import NamedTuple
 import msgspec
 
 from ...common.request_limits import MAX_TEXT_LENGTH
+from ...common.words import brief
 from ...errors import InputError, Problem
 from ...models.documents import Container
-from ...schema import NOT_SET, brief
+from ...schema import NOT_SET
 
 type Address = IPv4Address | IPv6Address
 type Cidr = IPv4Network | IPv6Network

@@ -9,8 +9,8 @@ from functools import cache, partial
 from itertools import combinations
 from typing import NamedTuple
 
+from ...common.words import brief
 from ...errors import Conflict, printable
-from ...schema import brief
 from ..hosting._data_layout import find_mountpoint, has_database_name
 from ..reservation._case import WorkloadRef
 from ..reservation._formats import read_local_id

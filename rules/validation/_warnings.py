@@ -4,9 +4,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from types import MappingProxyType
 
-from ...common.words import moment
+from ...common.words import brief, moment
 from ...errors import printable
-from ...schema import brief
 from ..hosting._data_copies import (
     list_folders_without_volume,
     list_mounted_files,

@@ -3,9 +3,10 @@
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
+from ...common.words import brief
 from ...errors import Problem
 from ...models.documents import Capacity, Container
-from ...schema import NOT_SET, brief
+from ...schema import NOT_SET
 from ..hosting._offers import check_availability
 from ..reservation import _formats as formats
 from ..reservation._case import WorkloadRef

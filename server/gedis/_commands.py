@@ -5,12 +5,11 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import NoReturn
 
-from ...actors import Role
-from ...actors.runtime._admission import needs_admission
 from ...bcdb import next_origin, origin_name
-from ...common.words import DAY
+from ...common.words import DAY, brief
+from ...engine import Role
+from ...engine.runtime._admission import needs_admission
 from ...errors import InputError, PermissionDenied, WorkloadManagerError
-from ...schema import brief
 from .._grants import Grant
 from .._state import MAX_NAME_LENGTH, Route
 from ._own_calls import OWN_CALLS

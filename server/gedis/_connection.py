@@ -10,10 +10,10 @@ from itertools import count
 from time import perf_counter
 from typing import cast
 
-from ...actors import Caller, Role
-from ...actors.runtime._waiting import WaitingRequest
-from ...address import Address
 from ...client._calls import is_repeatable
+from ...common.address import Address
+from ...engine import Caller, Role
+from ...engine.runtime._waiting import WaitingRequest
 from ...errors import InputError, Overloaded, Unavailable, WorkloadManagerError
 from .._budget import Slot
 from .._state import STOP_TIMEOUT, ServerState

@@ -10,10 +10,11 @@ from typing import Any
 
 import msgspec
 
-from ...actors import Access, schemas_of, sees_queues
-from ...actors.runtime._access import OWN_NAMESPACE, read_call
+from ...common.words import brief, shown
+from ...engine import Access, schemas_of, sees_queues
+from ...engine.runtime._access import OWN_NAMESPACE, read_call
 from ...errors import InputError, NotFound, PermissionDenied, Problem
-from ...schema import NOT_SET, NOT_SET_64, Property, Schema, brief, near_miss, shown
+from ...schema import NOT_SET, NOT_SET_64, Property, Schema, near_miss
 from .._access import LOGIN, WATCH
 from .._grants import Grant
 from .._state import Route, ServerState

@@ -12,8 +12,9 @@ from typing import Any
 import msgspec
 
 from ...common.request_limits import check_json, check_msgpack, estimate_memory
+from ...common.words import brief, shown
 from ...errors import InputError, Problem, WorkloadManagerError
-from ...schema import Schema, brief, shown
+from ...schema import Schema
 from .._large_requests import LARGE
 from .._options import Limits
 

@@ -14,9 +14,9 @@ from typing import Any
 
 import msgspec
 
-from ...actors import Caller, ErrorDetails, Request, Role
-from ...actors.runtime._waiting import WaitingRequest, seconds_to_wait
 from ...directory._checks import MAX_NODE_ID_LENGTH
+from ...engine import Caller, ErrorDetails, Request, Role
+from ...engine.runtime._waiting import WaitingRequest, seconds_to_wait
 from ...errors import PermissionDenied, WorkloadManagerError
 from .._access import LOGIN, Challenge, remember
 from .._budget import Slot

@@ -13,10 +13,10 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 
-from ...actors import ELSEWHERE, Caller, Context, Happened, Role, id_of, sees_queues
-from ...actors.runtime._admission import is_outsider, needs_admission
-from ...actors.transactions._reporting import ASSUMED
 from ...bcdb import Reader, Record, origin_name
+from ...engine import ELSEWHERE, Caller, Context, Happened, Role, id_of, sees_queues
+from ...engine.runtime._admission import is_outsider, needs_admission
+from ...engine.transactions._reporting import ASSUMED
 from ...errors import InputError, Overloaded, PermissionDenied, Problem, WorkloadManagerError
 from ...rules import OFFLINE_AFTER, NextAction
 from ...schema import to_human

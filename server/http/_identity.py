@@ -9,11 +9,11 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from ...actors import Caller, Role
-from ...address import Address, is_loopback
+from ...common.address import Address, is_loopback
 from ...common.request_limits import check_arguments
+from ...common.words import brief
+from ...engine import Caller, Role
 from ...errors import InputError, PermissionDenied
-from ...schema import brief
 from .._access import SESSION_LIFETIME
 from .._grants import Grant
 from .._state import ServerState

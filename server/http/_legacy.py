@@ -13,8 +13,8 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Mount
 
-from ...actors import Caller, Role
 from ...directory.calls._base import Relay
+from ...engine import Caller, Role
 from ...errors import Conflict, InputError, PermissionDenied
 from ...rules import signature_bytes, verifies
 from .._state import ServerState

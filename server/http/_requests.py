@@ -14,14 +14,15 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from ...actors import Caller, Role
 from ...common.request_limits import check_json
+from ...common.words import brief
+from ...engine import Caller, Role
 from ...errors import InputError, Problem, WorkloadManagerError
-from ...schema import Schema, brief, near_miss
-from ...web._routes import NameRoute
+from ...schema import Schema, near_miss
 from .._access import TooManyRequests
 from .._logs import log_unexpected
 from .._state import ServerState
+from ..dashboard._routes import NameRoute
 from ._table import Endpoint
 
 type Handler = Callable[[Request], Awaitable[Response]]

@@ -2,12 +2,11 @@
 
 from collections.abc import Iterator, Mapping
 
-from ...actors import Context
-from ...actors.balances._book import BALANCES, Balance, Receipt, iter_balances, list_receipts
-from ...actors.balances._forecast import forecast_balance
-from ...common.words import DAY, date
+from ...common.words import DAY, brief, date
 from ...directory._preferences import Preferences
-from ...schema import brief
+from ...engine import Context
+from ...engine.balances._book import BALANCES, Balance, Receipt, iter_balances, list_receipts
+from ...engine.balances._forecast import forecast_balance
 from ._delivery import Topic
 from ._messages import Part
 from ._money_lines import describe_top_up

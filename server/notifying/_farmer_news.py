@@ -3,18 +3,17 @@
 from collections.abc import Sequence
 from urllib.parse import quote
 
-from ...actors import Context, payments_for
-from ...actors.transactions._node_tasks import APPROVE, COMPARE, OUTAGE, NodeTask
-from ...actors.transactions._relatives import read_successor_id
-from ...common.words import count, date
+from ...client.status._ends import EndKind, decide_end
+from ...common.words import brief, count, date
+from ...engine import Context, payments_for
+from ...engine.transactions._node_tasks import APPROVE, COMPARE, OUTAGE, NodeTask
+from ...engine.transactions._relatives import read_successor_id
 from ...rules import AVAILABLE, Case, NextAction, is_free
 from ...rules.lifecycle._renewing import explain_obstacle
 from ...rules.money._due import is_private
 from ...rules.reservation._suspensions import find_retirement, is_wholly_suspended, list_open_suspensions
-from ...rules.status._ends import EndKind, decide_end
 from ...rules.status._node_warnings import NODE_WARNINGS
 from ...rules.status._pools import name_largest
-from ...schema import brief
 from ._delivery import News
 from ._messages import Part, add_export, describe_end
 from ._money_lines import describe_credit

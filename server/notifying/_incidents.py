@@ -9,17 +9,17 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ...actors import Context
 from ...bcdb import Transaction
+from ...client.status._exits import advise_on_exit, explain_exit
+from ...client.status._updates import advise_on_updates
 from ...common.words import DAY, date
 from ...directory._preferences import Preferences
+from ...engine import Context
 from ...rules import Case, NextAction, WorkloadKind, WorkloadStatus
 from ...rules.reservation._reports import is_interim
 from ...rules.reservation._runs import Runs, find_last_crash, read_runs
-from ...rules.status._exits import advise_on_exit, explain_exit
 from ...rules.status._phases import quote_safely
 from ...rules.status._states import RunState, decide_states
-from ...rules.status._updates import advise_on_updates
 from ...rules.status._workloads import refine_status
 from ._delivery import Incident, News, put_delivery, read_deliveries
 from ._messages import Part

@@ -4,15 +4,15 @@ from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
 
 from ... import rules
-from ...actors import Context, payments_for
-from ...actors.balances._book import Balance, read_balance
-from ...actors.balances._forecast import foresee_acceptance, has_sold
-from ...actors.balances._references import reference_of_customer
+from ...common.words import brief
+from ...engine import Context, payments_for
+from ...engine.balances._book import Balance, read_balance
+from ...engine.balances._forecast import foresee_acceptance, has_sold
+from ...engine.balances._references import reference_of_customer
 from ...rules import Case
 from ...rules.money._bank import group_in_fours
 from ...rules.money._bills import ACCEPTED_AS_PREPAID
 from ...rules.money._draws import BalanceKey
-from ...schema import brief
 from ._news import NOT_EXTENDED
 
 IF_PAID = "If you have paid for it, ask the farmer to confirm that: it is then owed to you."

@@ -6,12 +6,12 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from ...actors import SUSPENDED, Context
 from ...bcdb import Filter, Reader, Record, Transaction
 from ...common.words import HOUR
 from ...directory._preferences import Preferences
+from ...engine import SUSPENDED, Context
 from ...rules import SIGNING, Case, NextAction, get_changes, outcome_of, statuses_of
-from ...web.page._history import revisions_in
+from ..dashboard.page._history import revisions_in
 from ._delivery import News, put_delivery, read_deliveries
 
 RUNS = "runs"

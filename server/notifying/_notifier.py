@@ -11,22 +11,22 @@ from typing import NamedTuple
 import pykka
 from msgspec.structs import replace
 
-from ...actors import SUSPENDED, Context, RateLimit
-from ...actors.runtime._tasks import paying_tasks
-from ...actors.transactions._node_tasks import OFFLINE, OUTAGE, NodeTask, NodeTasks
-from ...actors.transactions._reading import current_tasks
-from ...actors.transactions._relatives import read_successor_id
 from ...bcdb import Transaction
 from ...bcdb._refusals import record_attempt
 from ...bcdb._restored import read_restored_id
 from ...common.words import DAY, HOUR
 from ...directory._preferences import PREFERENCES, Preferences, preferences_in
+from ...engine import SUSPENDED, Context, RateLimit
+from ...engine.runtime._tasks import paying_tasks
+from ...engine.transactions._node_tasks import OFFLINE, OUTAGE, NodeTask, NodeTasks
+from ...engine.transactions._reading import current_tasks
+from ...engine.transactions._relatives import read_successor_id
 from ...errors import WorkloadManagerError
 from ...rules import Case, NextAction, reverted, tasks_of
 from ...rules.status._node_warnings import NODE_WARNINGS
-from ...web.page._waiting import TASK_LABELS
 from .._apprise import send
 from .._options import Http
+from ..dashboard.page._waiting import TASK_LABELS
 from ._balance_news import BalanceTopics, iter_balance_parts
 from ._delivery import (
     USER_RATE,

@@ -4,8 +4,9 @@ from functools import reduce
 
 import pytest
 
-from workloadmanager.actors import CALLS, call_of
+from workloadmanager.engine import call_of
 from workloadmanager.errors import InputError, NotFound, PermissionDenied, WorkloadManagerError
+from workloadmanager.host.own_calls import CALLS
 
 SIGNATURE = "ab" * 64
 JUNK = "x" * 2**20

@@ -13,7 +13,7 @@ from workloadmanager.errors import Conflict, InputError
 from ..cli.backups.conftest import COMPOSE
 from ..cli.backups.steps import ROWS, deploy, pass_days, write_postgres_18
 from ..cli.conftest import ALICE, TIDS
-from ..web.conftest import Page
+from ..server.dashboard.conftest import Page
 
 pytestmark = pytest.mark.sweep
 

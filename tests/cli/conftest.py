@@ -58,7 +58,7 @@ def folder(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setenv("PROMPT_TOOLKIT_NO_CPR", "1")  # the prompt does not ask a terminal that nobody draws
-    monkeypatch.setattr("workloadmanager.key_files.MEMORY", 8192)  # argon2id at its lowest cost
+    monkeypatch.setattr("workloadmanager.client.key_files.MEMORY", 8192)  # argon2id at its lowest cost
     installed = tmp_path / "etc/serve.toml"
     for module in ("_session", "_target"):
         finder = f"workloadmanager.cli.{module}.find_server_configuration"

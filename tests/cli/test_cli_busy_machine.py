@@ -11,7 +11,7 @@ pytestmark = [pytest.mark.process, pytest.mark.usefixtures("folder")]
 
 ALL_IS_SLOW = """
 from workloadmanager import cli, server
-from workloadmanager.actors.runtime import _actor
+from workloadmanager.engine.runtime import _actor
 from workloadmanager.bcdb.tables import _writer
 _actor.SLOW_CALL = _writer._SLOW_COMMIT = 0
 """

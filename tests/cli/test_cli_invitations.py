@@ -22,7 +22,7 @@ def server(grid, monkeypatch):
     monkeypatch.delenv("WORKLOADMANAGER_STORE")
     gedis = Gedis(listen="tcp://127.0.0.1:0", closed=True)
     with workloadmanager.start(path=grid / "store", gedis=gedis, packages=None, newcomers=False) as manager:
-        monkeypatch.setattr("workloadmanager.address.DEFAULT_PORT", int(manager.addresses[0].rpartition(":")[2]))
+        monkeypatch.setattr("workloadmanager.common.address.DEFAULT_PORT", int(manager.addresses[0].rpartition(":")[2]))
         yield manager
 
 
@@ -43,7 +43,9 @@ def trusted_customers():
 @pytest.mark.process
 @pytest.mark.usefixtures("configured")
 def test_an_invited_friend_logs_in_with_his_link_and_may_use_the_private_farm(cli, serve, monkeypatch):
-    monkeypatch.setattr("workloadmanager.address.DEFAULT_PORT", serve("--closed", "--set", "newcomers=false").port)
+    monkeypatch.setattr(
+        "workloadmanager.common.address.DEFAULT_PORT", serve("--closed", "--set", "newcomers=false").port
+    )
     invited = cli("user", "invite", "omar")
     assert invited.status == 0, invited.err
     (link,) = (word for word in invited.out.split() if "#invitation=" in word)

@@ -11,10 +11,9 @@ import pytest
 from nacl.signing import SigningKey
 
 import workloadmanager
-from workloadmanager.actors import CALLS
 from workloadmanager.client import NodeAgent, connect
-from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.errors import Conflict, InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError
+from workloadmanager.host.own_calls import CALLS, DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.schema import to_json
 from workloadmanager.server import Gedis
 from workloadmanager.signing import Key

@@ -7,8 +7,9 @@ import pytest
 import redis
 from support.money import deposit, disks, set_prices
 
-from workloadmanager.actors import call_of, schemas_of
-from workloadmanager.client._calls import ALL_CALLS, REGISTRY, command_of
+from workloadmanager.client._calls import REGISTRY, command_of
+from workloadmanager.engine import call_of, schemas_of
+from workloadmanager.host.own_calls import ALL_CALLS
 from workloadmanager.schema import to_dict
 from workloadmanager.server import Gedis, Limits
 
@@ -54,9 +55,9 @@ def world():
 
 @pytest.fixture(autouse=True)
 def _small_maxima(monkeypatch):
-    monkeypatch.setattr("workloadmanager.directory.calls._balances._MAX_PAGE_SIZE", 3)
-    monkeypatch.setattr("workloadmanager.directory.calls._users._MAX_PAGE_SIZE", 3)
-    monkeypatch.setattr("workloadmanager.actors.further.reservations_attention._MAX_LISTED", 3)
+    monkeypatch.setattr("workloadmanager.directory.calls.balances._MAX_PAGE_SIZE", 3)
+    monkeypatch.setattr("workloadmanager.directory.calls.users._MAX_PAGE_SIZE", 3)
+    monkeypatch.setattr("workloadmanager.engine.calls.reservations_attention._MAX_LISTED", 3)
 
 
 @pytest.fixture(scope="module")

@@ -16,8 +16,8 @@ from support.programs import STRICT_PYTHON, require_programs
 from support.steps.commands import VERBS
 
 from workloadmanager import errors, start
-from workloadmanager.actors import CALLS
 from workloadmanager.drafts.compose._keys import SERVICE
+from workloadmanager.host.own_calls import CALLS
 from workloadmanager.rules import Settings
 
 from .pages import PAGES, REPOSITORY, blocks, find_preparations, names, to_anchor

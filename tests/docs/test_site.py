@@ -11,7 +11,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 from playwright.sync_api import expect
 
-from ..web.browsers import PHONE, browser, open_page
+from ..server.dashboard.browsers import PHONE, browser, open_page
 from .pages import REPOSITORY
 
 __all__ = ["browser", "open_page"]

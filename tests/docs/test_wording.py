@@ -9,8 +9,7 @@ from support.steps.commands import COMMANDS
 from support.steps.wording import SYNONYMS
 
 from workloadmanager import __version__
-from workloadmanager.actors import CALLS
-from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
+from workloadmanager.host.own_calls import CALLS, DIRECTORY_CALLS, PHONEBOOK_CALLS
 
 from .pages import PAGES, REPOSITORY
 

@@ -9,9 +9,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
+from workloadmanager.client.image_registry import Repository
 from workloadmanager.drafts import BuildPlan, Host, Logins, Sources, read_compose
 from workloadmanager.errors import InputError
-from workloadmanager.image_registry import Repository
 from workloadmanager.rules import RegistryLogin
 
 from .conftest import NODE, container_with
@@ -225,7 +225,7 @@ def test_no_registry_is_asked_unless_that_is_wanted_and_the_node_is_real(grid, t
 
 @pytest.mark.usefixtures("registry")
 def test_a_registry_that_is_down_or_silent_holds_up_no_reservation(grid, nobody, monkeypatch):
-    monkeypatch.setattr("workloadmanager.drafts.finishing._registry.RESPONSE_TIMEOUT", 0.05)
+    monkeypatch.setattr("workloadmanager.drafts.images._registry.RESPONSE_TIMEOUT", 0.05)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         for host in (nobody, f"127.0.0.1:{silent.getsockname()[1]}"):
             assert grid.register(container_with("", f"{host}/a"), dry_run=True, asks_registries=True).remarks == []
@@ -233,8 +233,8 @@ def test_a_registry_that_is_down_or_silent_holds_up_no_reservation(grid, nobody,
 
 def test_a_resolver_that_does_not_answer_holds_up_no_reservation(tried, registry, monkeypatch):
     answers = threading.Event()
-    monkeypatch.setattr("workloadmanager.drafts.finishing._registry.DNS_TIMEOUT", 0.05)
-    monkeypatch.setattr("workloadmanager.drafts.finishing._registry.getproxies", dict)
+    monkeypatch.setattr("workloadmanager.drafts.images._registry.DNS_TIMEOUT", 0.05)
+    monkeypatch.setattr("workloadmanager.drafts.images._registry.getproxies", dict)
     monkeypatch.setattr("socket.getaddrinfo", lambda *_: answers.wait())
     remarks = tried("public:2").remarks
     answers.set()

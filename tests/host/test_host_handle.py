@@ -10,10 +10,11 @@ import pykka
 import pytest
 
 import workloadmanager
-from workloadmanager.actors import CALLS, Actor, ActorStopped, call_of
-from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
+from workloadmanager.actors import Actor, ActorStopped
+from workloadmanager.engine import call_of
 from workloadmanager.errors import InputError, NotFound, Overloaded, Unavailable
 from workloadmanager.host._runtime import Calls  # what the methods of the handle are made of
+from workloadmanager.host.own_calls import CALLS, DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.threebot import WorkloadManager
 
 GATED = """\

@@ -57,7 +57,7 @@ def test_a_good_manifest_says_what_the_package_is(root):
     for text in (SAMPLE, "\ufeff" + SAMPLE):  # some editors write a byte order mark
         manifest = parse(text, root)
         assert (manifest.name, manifest.threebot, manifest.version) == ("visits", "tfgrid", "1.2.0")
-        assert (manifest.models, manifest.actors) == (root / "models", root / "actors")
+        assert (manifest.models, manifest.actors) == (root / "models", (root / "actors",))
         assert (manifest.collections, *map(str, manifest.python)) == (("visit",), "pykka>=4")
         assert manifest.settings == {"greeting": "hello", "most": 12, "loud": True}
 
@@ -66,7 +66,11 @@ def test_an_original_manifest_reads_and_its_usual_folders_are_found(root):
     """Packages of the original name neither folder, and say where a bcdb is kept."""
     text = SAMPLE.partition("[models]")[0].replace('name = "visit"\n', "") + '[actor]\nnamespace = "tfgrid"\n'
     manifest = parse(text, root)
-    assert (manifest.models, manifest.actors, manifest.collections) == (root / "models", root / "actors", ("tfgrid",))
+    assert (manifest.models, manifest.actors, manifest.collections) == (
+        root / "models",
+        (root / "actors",),
+        ("tfgrid",),
+    )
 
 
 def test_the_frontend_of_an_original_manifest_has_no_effect(root):
@@ -81,7 +85,7 @@ def test_the_folder_of_actors_for_js_sdk_has_no_effect(root):
 
 def test_calls_can_be_named_one_by_one(root):
     manifest = parse(SAMPLE.replace('folder = "actors"', 'calls.visit_add = "actors.visit:Adder"'), root)
-    assert (manifest.calls, manifest.actors) == ({"visit_add": "actors.visit:Adder"}, None)
+    assert (manifest.calls, manifest.actors) == ({"visit_add": "actors.visit:Adder"}, ())
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,8 @@ from pathlib import Path
 import pykka
 import pytest
 
-from workloadmanager.actors import CALLS
-from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.errors import InputError
+from workloadmanager.host.own_calls import CALLS, DIRECTORY_CALLS, PHONEBOOK_CALLS
 
 from .conftest import ECHO
 

@@ -10,11 +10,10 @@ import pykka
 import pytest
 
 import workloadmanager
-from workloadmanager.actors import CALLS
 from workloadmanager.bcdb import MAP_SIZE, open_store
-from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.errors import Conflict, InputError, NotFound, Unavailable
 from workloadmanager.host import default_path, read_manifest
+from workloadmanager.host.own_calls import CALLS, DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.rules import Settings
 
 KEY = "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a"

@@ -13,7 +13,8 @@ from support.waiting import TIMEOUT, until
 from support.world import NOW, World
 
 import workloadmanager
-from workloadmanager.actors import Actor, History
+from workloadmanager.actors import Actor
+from workloadmanager.engine import History
 from workloadmanager.errors import InputError, Unavailable
 from workloadmanager.threebot import Event, EventsMissed
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from workloadmanager.address import parse_address
+from workloadmanager.common.address import parse_address
 from workloadmanager.errors import InputError, Problem
 from workloadmanager.server import (
     ADDRESS,

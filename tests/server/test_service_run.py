@@ -15,9 +15,9 @@ import pykka
 import pytest
 from support.world import World
 
-from workloadmanager.actors import Documents
 from workloadmanager.bcdb import open_store, without_password
 from workloadmanager.cli import main
+from workloadmanager.engine import Documents
 from workloadmanager.errors import InputError, Unavailable
 from workloadmanager.server import Configuration, check, notify, serve
 

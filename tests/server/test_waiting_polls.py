@@ -17,8 +17,8 @@ from support.steps.long_polls import SOON, start_poll, waiting
 from support.waiting import until
 from support.world import NOW, World, node
 
-from workloadmanager.actors.runtime._waiting import WaitingRequest
 from workloadmanager.client import connect as connect_client
+from workloadmanager.engine.runtime._waiting import WaitingRequest
 from workloadmanager.errors import InputError
 from workloadmanager.server import Gedis, Limits
 

@@ -2,7 +2,7 @@
 
 import queue
 
-from workloadmanager.address import parse_address
+from workloadmanager.common.address import parse_address
 from workloadmanager.server._state import Names, ServerState
 from workloadmanager.server.gedis import Connection, Connections
 from workloadmanager.threebot import Health

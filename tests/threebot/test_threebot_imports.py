@@ -19,9 +19,9 @@ UNUSED = {
     "from workloadmanager.cli import main; assert main(['--version']) == 0": "asyncio workloadmanager.server",
     "from workloadmanager.cli import main; assert main(['--help']) == 0": (
         "asyncio lmdb nacl prompt_toolkit pykka tomlkit "
-        "workloadmanager.actors workloadmanager.bcdb workloadmanager.rules workloadmanager.threebot"
+        "workloadmanager.engine workloadmanager.bcdb workloadmanager.rules workloadmanager.threebot"
     ),
-    "import workloadmanager.image_registry": "msgspec workloadmanager.rules",
+    "import workloadmanager.client.image_registry": "msgspec workloadmanager.rules",
     "import workloadmanager.node.ssh._listener": "pykka workloadmanager.drafts workloadmanager.node.containers",
 }
 """Programs, each with modules that it does not need."""

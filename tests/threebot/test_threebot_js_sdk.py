@@ -6,7 +6,7 @@ from importlib.metadata import requires
 
 from packaging.requirements import Requirement
 
-from workloadmanager.actors import CALLS
+from workloadmanager.host.own_calls import CALLS
 
 
 def test_the_actor_of_the_manifest_has_the_eleven_calls_with_their_arguments_in_order(repository):
@@ -22,7 +22,7 @@ def test_the_overrides_keep_our_own_bounds_since_they_replace_those_too(reposito
     lines = (repository / "threebot/js-sdk/overrides.txt").read_text("utf-8").splitlines()
     overrides = [Requirement(line) for line in lines if not line.startswith("#")]
     bounds = {each.name: set(each.specifier) for each in overrides}
-    assert len(bounds) == 8  # as the README and the guide say
+    assert len(bounds) == 9  # as the README and the guide say
     for ours in map(Requirement, requires("workloadmanager")):
         is_needed = ours.marker is None or ours.marker.evaluate({"extra": "server", "sys_platform": "linux"})
         if is_needed and ours.name in bounds:

@@ -10,7 +10,7 @@ import msgspec
 from costs.capped import Sent
 from costs.extremes import DOCUMENT_BYTES, list_collections, list_nestings, list_texts
 
-from workloadmanager.actors import schemas_of
+from workloadmanager.engine import schemas_of
 from workloadmanager.rules import Site, WorkloadOptions
 from workloadmanager.server._state import Names
 from workloadmanager.server.http._legacy import _CALLS as LEGACY_ROUTES

@@ -12,8 +12,8 @@ from costs.extremes import REQUEST_BYTES, TEXTS, list_texts, make_text
 from workloadmanager.common.request_limits import MAX_ENTRIES, MAX_TEXT_LENGTH
 from workloadmanager.drafts.compose import _keys
 from workloadmanager.drafts.compose._tree import MAX_FILE_SIZE
-from workloadmanager.web import dashboard_routes
-from workloadmanager.web.order._image import ImageForm
+from workloadmanager.server.dashboard import dashboard_routes
+from workloadmanager.server.dashboard.order._image import ImageForm
 
 FORM = "application/x-www-form-urlencoded"
 USUAL = {"do": "review", "image": "web:1", "file": "services: {web: {image: 'web:1'}}"}

@@ -10,7 +10,8 @@ import zlib
 
 import msgspec
 
-from workloadmanager.actors import HOST, Caller, Request, Role
+from workloadmanager.actors import Caller, Request, Role
+from workloadmanager.engine import HOST
 from workloadmanager.errors import WorkloadManagerError
 from workloadmanager.rules import Settings
 from workloadmanager.server.gedis._resp import Format, json_reply, msgpack_reply, read_payload

@@ -4,8 +4,9 @@ import io
 from pathlib import Path
 
 from workloadmanager import directory
-from workloadmanager.actors import CALLS, Context
+from workloadmanager.actors import Context
 from workloadmanager.bcdb import open_store
+from workloadmanager.host.own_calls import ALL_CALLS
 from workloadmanager.models import FOLDER
 from workloadmanager.rules import Settings
 from workloadmanager.schema import Registry
@@ -16,7 +17,6 @@ NOW = 1_700_000_000
 SECONDS = 20
 """Seconds after which a missing answer is a failure."""
 
-ALL_CALLS = {**CALLS, **directory.CALLS}
 """The actor of every call, by the name of the call."""
 
 ARCHIVE = (Path(__file__).parent / "grid.archive").read_bytes()

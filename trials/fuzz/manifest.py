@@ -36,7 +36,7 @@ def TestOneInput(data):  # noqa: N802 - the name that fuzzers look for
         return
     assert manifest.name.isidentifier()
     assert manifest.threebot.strip()
-    for folder in (manifest.models, manifest.actors):
+    for folder in (manifest.models, *manifest.actors):
         assert folder is None or (folder.is_dir() and folder.is_relative_to(ROOT)), folder
     assert len(set(manifest.collections)) == len(manifest.collections)
     assert all(name.isidentifier() and ":" in target for name, target in manifest.calls.items())

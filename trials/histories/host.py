@@ -7,7 +7,7 @@ from histories.model.orders import Row
 from support.world import NOW, Clock
 
 import workloadmanager
-from workloadmanager.actors import drop_derived_documents
+from workloadmanager.engine import drop_derived_documents
 from workloadmanager.threebot import WorkloadManager
 
 CHECK_AFTER = 1_000

@@ -14,7 +14,8 @@ from hypothesis import seed as seeded
 from hypothesis import strategies as st
 from hypothesis.stateful import initialize, precondition, rule, run_state_machine_as_test
 
-from workloadmanager.actors import HOST, Caller, Role
+from workloadmanager.actors import Caller, Role
+from workloadmanager.engine import HOST
 
 # The first value of each strategy is the simplest, as hypothesis shrinks towards it.
 STATES = ("create", "sign", "pay", "deploy", "delete", "invalid", "deleted")

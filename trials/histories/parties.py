@@ -19,7 +19,8 @@ from hypothesis import note
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, precondition
 
-from workloadmanager.actors import HOST, Role
+from workloadmanager.actors import Role
+from workloadmanager.engine import HOST
 
 FEW = 100
 """The reserved room is of all nodes of all examples. After this number of examples, it is compared less often."""

@@ -13,7 +13,7 @@ from typer import Option
 
 from ....common.amounts import address_in, money_in
 from ....errors import InputError, NotFound, Unavailable, printable
-from ..._lazy import drafts, rules
+from ..._lazy import client, drafts, rules
 
 if TYPE_CHECKING:
     from ....models.manager import Manager
@@ -69,7 +69,7 @@ def gateway_warnings(manager: Manager, farm: str, name_price: str) -> Iterator[s
 
 def _domain(text: str) -> str:
     try:
-        domain = drafts.web_name(re.sub(r"^\s*\*\.", "", text))
+        domain = client.web_name(re.sub(r"^\s*\*\.", "", text))
     except InputError:
         domain = ""
     if not rules.is_host_name(domain) or len(domain) > _MAX_DOMAIN:

@@ -57,7 +57,7 @@ def join_farm(
     It needs root. It checks the machine first, and uses the token only if nothing is wrong. The options are those of
     `node run`. After a failure, or to change them, run it again.
     """
-    from ....directory.calls._tokens import token_in
+    from ....directory.calls.tokens import token_in
     from ....node import problems
     from ....node.doctor._machine import check_firewall
     from ....node.firewalls._openings import Needs

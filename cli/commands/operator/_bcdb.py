@@ -13,7 +13,7 @@ from ....common.words import count as counted
 from ....errors import InputError, printable
 from ..._command import REFUSED, NewFile, command
 from ..._files import STANDARD, open_input, open_output
-from ..._lazy import actors, bcdb, models, rules, schema
+from ..._lazy import bcdb, engine, models, rules, schema
 from ..._session import Session
 from ..._text import describe_mapping
 from ._progress import show_progress
@@ -52,7 +52,7 @@ def _check_books(store: bcdb.Store) -> list[str]:
     registry = schema.Registry()
     registry.add_folder(models.FOLDER)
     with store.read() as reader:
-        return actors.check_books(actors.Documents(registry), reader)
+        return engine.check_books(engine.Documents(registry), reader)
 
 
 @command("bcdb rebuild")
@@ -60,7 +60,7 @@ def rebuild(session: Session) -> None:
     """Rebuild all indexes in one transaction. Reserved capacity and earnings are rebuilt at their next use."""
     with session.store() as store, show_progress(session, "Rebuilding") as progress:
         count = store.rebuild(progress)
-        store.write(actors.drop_derived_documents)
+        store.write(engine.drop_derived_documents)
     session.say({"documents": count}, f"Rebuilt all indexes from {counted(count, 'document')}.")
 
 

@@ -18,10 +18,10 @@ import typer
 from packaging.version import InvalidVersion, Version
 
 from .... import bcdb
-from ....actors import History
 from ....common.mounts import Mount, list_mounts
 from ....common.paths import path_exists
 from ....common.words import count, duration, format_bytes
+from ....engine import History
 from ....errors import WorkloadManagerError, printable, split_advice
 from ....host import Check, State, backup_check, clock_check, deadline_check, disk_check, space_check, usage_check
 from ....host._health import notification_checks

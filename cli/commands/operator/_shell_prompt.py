@@ -18,9 +18,9 @@ from ....bcdb._examine import is_in_use
 from ....common.extras import describe_missing
 from ....errors import InputError, WorkloadManagerError
 from ....host import WorkloadManager
-from ....launcher import j, package
 from ....models import FOLDER
 from ....schema import Property, Registry
+from ....threebot._launcher import j, package
 from ..._command import REFUSED, Misuse
 from ..._session import Session
 from ..._text import Column, Style, describe, error_lines, model_of, on_screen, paint, plain, table

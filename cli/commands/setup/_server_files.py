@@ -14,7 +14,7 @@ from typing import Any
 
 import tomlkit
 
-from ....address import DEFAULT_PORT
+from ....common.address import DEFAULT_PORT
 from ....common.extras import INSTALL_ON_SERVER
 from ....common.private_files import replace_private_file
 from ....common.text_files import text_of

@@ -6,11 +6,12 @@ from contextlib import suppress
 from dataclasses import replace
 from shlex import quote
 
+from ....common.words import brief
 from ....errors import InputError
 from ....rules import MAX_FILES_BYTES, File, find_mountpoint
 from ....rules.hosting._data_layout import DATABASE_HEAD, is_database
 from ....rules.reservation._files import get_default_mode, is_private
-from ....schema import brief, near_miss
+from ....schema import near_miss
 from ...inputs._options import whole_number
 from .. import _keys as keys
 from .._folder import LocalFile, joined

@@ -6,11 +6,11 @@ for it, as programs such as PostgreSQL refuse a folder that is not empty.
 
 from collections.abc import Collection
 
+from ....common.words import brief
 from ....errors import printable
 from ....rules import find_mountpoint
 from ....rules.hosting._data_layout import MAX_EMPTY_FOLDERS
 from ....rules.hosting._option_checks import is_path
-from ....schema import brief
 from .._folder import joined
 from .._reader import Reader
 from ._bind import Bind

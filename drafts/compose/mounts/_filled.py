@@ -5,11 +5,11 @@ That is a writable folder with files, a database file, or anything that is too l
 
 from contextlib import suppress
 
+from ....common.words import brief
 from ....errors import InputError
 from ....rules import MAX_FILES_BYTES
 from ....rules.hosting._data_layout import LOG_SUFFIXES, names_folder
 from ....rules.reservation._files import is_private
-from ....schema import brief
 from .._image_keys import copies_built_code, is_built_in
 from .._project import FILE_VOLUME_SIZE
 from .._reader import Reader

@@ -9,10 +9,10 @@ from contextlib import suppress
 from pathlib import PurePosixPath
 from shlex import quote
 
+from ....common.words import brief
 from ....errors import InputError, printable
 from ....rules import find_mountpoint
 from ....rules.hosting._data_layout import is_within
-from ....schema import brief
 from .._folder import joined
 from .._git import list_ignored, select_ignored
 from .._reader import Reader

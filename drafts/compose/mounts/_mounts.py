@@ -7,10 +7,11 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
+from ....common.words import brief
 from ....errors import InputError
 from ....rules import find_mountpoint
 from ....rules.hosting._data_layout import has_database_name, is_within
-from ....schema import brief, near_miss
+from ....schema import near_miss
 from .. import _keys as keys
 from .._image_keys import advise_on_code, is_built_code, is_built_in, require_code_in_image
 from .._project import Service

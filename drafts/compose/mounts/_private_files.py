@@ -2,7 +2,7 @@
 
 from collections.abc import Collection
 
-from ....schema import brief
+from ....common.words import brief
 from .._folder import joined
 from .._reader import Reader
 from ._bind import Bind

@@ -3,10 +3,10 @@
 from collections.abc import Iterable
 from ipaddress import IPv4Address
 
-from ....address import CONTAINER_RESOLVER
+from ....common.address import CONTAINER_RESOLVER
+from ....common.words import brief
 from ....rules import File
 from ....rules.hosting._data_layout import find_mountpoint
-from ....schema import brief
 from ...placement._network import LOCAL_RANGES
 from .._project import DOCKERS_RESOLVER, RESOLV_CONF, Service
 from .._reader import Reader

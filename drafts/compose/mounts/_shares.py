@@ -3,10 +3,10 @@
 import re
 from collections.abc import Sequence
 
+from ....common.words import brief
 from ....errors import InputError
 from ....rules.hosting._data_layout import is_within
 from ....rules.validation._folders import describe_danger
-from ....schema import brief
 from ...inputs._share_syntax import is_shared, read_share
 from .._project import Service
 from .._reader import Reader

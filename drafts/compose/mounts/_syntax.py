@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 
 from ....common.amounts import bytes_in
-from ....schema import brief
+from ....common.words import brief
 from .. import _keys as keys
 from .._reader import Reader
 from .._tree import Part

@@ -8,11 +8,11 @@ from itertools import islice
 from math import ceil
 from typing import NamedTuple
 
+from ....common.words import brief
 from ....errors import InputError
 from ....rules import MAX_FILES_BYTES, File, find_mountpoint
 from ....rules.hosting._data_layout import SINGLE_FILE
 from ....rules.reservation._files import BLOCK_SIZE, MAX_PROJECT_BYTES, MAX_PROJECT_FILES, FileVersion
-from ....schema import brief
 from .._folder import LocalFile, joined
 from .._project import Upload
 from .._reader import Reader

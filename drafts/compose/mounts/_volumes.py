@@ -6,8 +6,8 @@ app keeps the volume that it has.
 
 import posixpath
 
+from ....common.words import brief
 from ....rules import find_mountpoint
-from ....schema import brief
 from .._project import FILE_VOLUME_SIZE, Service, Volume
 from .._reader import Reader
 from .._tree import Part

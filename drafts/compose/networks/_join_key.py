@@ -4,9 +4,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from ....common.words import brief
 from ....errors import InputError
 from ....rules import MAX_ALIAS, name_problem
-from ....schema import brief, near_miss
+from ....schema import near_miss
 from .._project import Service
 from .._reader import Reader
 from .._tree import Part

@@ -6,9 +6,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from ....common.words import brief
 from ....errors import InputError
 from ....rules.hosting._option_labels import describe_ports, split_port
-from ....schema import brief, near_miss
+from ....schema import near_miss
 from ...inputs._site_syntax import MAX_PORT, NOT_HTTP
 from .._project import Service
 from .._reader import Reader

@@ -3,10 +3,12 @@
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
+from ....client.web_names import web_name
+from ....common.words import brief
 from ....errors import InputError
 from ....rules import MAX_SITES
-from ....schema import brief, near_miss
-from ...inputs._site_syntax import TOO_MANY, Publication, port_in, truth_of, web_name
+from ....schema import near_miss
+from ...inputs._site_syntax import TOO_MANY, Publication, port_in, truth_of
 from .._project import Service
 from .._reader import LimitExceeded, Reader
 from .._service_keys import list_exposed_ports, tcp_ports

@@ -373,7 +373,7 @@ def test_backups_are_not_turned_on_where_they_would_lack_the_folder_unless_it_ge
 
 
 def test_a_new_app_with_backups_goes_to_a_node_that_saves_the_folders_of_its_images(grid, monkeypatch):
-    monkeypatch.setattr("workloadmanager.drafts.finishing._images.ImageSettings.find_folders", lambda *_: ["/pages"])
+    monkeypatch.setattr("workloadmanager.drafts.images._checks.ImageSettings.find_folders", lambda *_: ["/pages"])
     assert UPGRADE in flatten(grid.sign("up --backup vault", 1))
     grid.south.offer(CURRENT)
     assert "on node south" in grid.ask("up --backup vault --dry-run")

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from workloadmanager.cli import main
-from workloadmanager.key_files import parse
+from workloadmanager.client.key_files import parse
 from workloadmanager.signing import Key
 
 from ..conftest import ALICE, COMMAND, NODE, Finished, key_file, private

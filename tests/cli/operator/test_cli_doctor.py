@@ -14,13 +14,13 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 import workloadmanager
-from workloadmanager.actors import History
 from workloadmanager.bcdb import LAYOUT, Record, open_store
 from workloadmanager.cli.commands.operator._doctor_checks import (
     filesystem_of,  # no doorway: the doctor is the command line's own
 )
 from workloadmanager.client import Client
 from workloadmanager.common.mounts import list_mounts
+from workloadmanager.engine import History
 from workloadmanager.schema import Registry
 from workloadmanager.server import Gedis, Limits
 

@@ -182,7 +182,7 @@ def test_a_form_cannot_move_the_common_log_away(shop):
 
 def test_an_app_that_runs_so_already_goes_on_and_changes_with_a_warning_but_gets_no_third_writer(shop):
     describe_services(shop, web=f"[{FILE}]", worker=f"[{FILE}]")
-    with patch("workloadmanager.drafts._up.refuse_new_rivals"):  # as 0.22 has ordered it
+    with patch("workloadmanager.drafts._app_file.refuse_new_rivals"):  # as 0.22 has ordered it
         shop.up()
     shop.up()
     assert shop.did == []

@@ -3,7 +3,7 @@
 import pytest
 
 from workloadmanager.node.files._files_beside import forget_files_beside, list_files_beside
-from workloadmanager.node.files._loans import Loan, LogPlace, change_loans
+from workloadmanager.node.files._wal_locations import Loan, LogPlace, change_loans
 from workloadmanager.node.system._workload import LocalWorkload
 
 DATABASE = "/app/app.db"

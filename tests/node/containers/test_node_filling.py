@@ -11,8 +11,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from workloadmanager.node.containers._volume_populate import make_folder
-from workloadmanager.node.filling._filling import Filling
-from workloadmanager.node.filling._sent_files import SentFiles
+from workloadmanager.node.files.syncing._merge import Filling
+from workloadmanager.node.files.syncing._sent_files import SentFiles
 from workloadmanager.rules import File
 from workloadmanager.rules.hosting._data_layout import RECORD_FOLDER
 

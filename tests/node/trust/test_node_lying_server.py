@@ -9,7 +9,7 @@ from support.machines.real_node import shell
 from support.waiting import until
 from support.world import Person, key_of
 
-from workloadmanager.actors.further import changing_calls
+from workloadmanager.engine.calls import changing_calls
 from workloadmanager.signing import seal, sign
 
 pytestmark = pytest.mark.node

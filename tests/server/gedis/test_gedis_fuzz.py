@@ -17,8 +17,8 @@ from support.world import World
 
 import workloadmanager
 from workloadmanager import signing
-from workloadmanager.actors import CALLS, call_of
-from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
+from workloadmanager.engine import call_of
+from workloadmanager.host.own_calls import CALLS, DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.server import Gedis
 
 from ..hostile import COMMANDS, LIMITS, damaged, hostile_calls, noise, read_replies

@@ -8,9 +8,8 @@ from support.wire import Wire
 
 import workloadmanager
 from workloadmanager import errors
-from workloadmanager.actors import CALLS
-from workloadmanager.directory import DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.errors import InputError, NotFound, Problem, SchemaError
+from workloadmanager.host.own_calls import CALLS, DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.server.gedis import error_line  # errors that no call of this package raises
 
 from ..hosting import HOLD, SECRETS, TCP, command, say

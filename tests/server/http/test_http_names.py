@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from workloadmanager.actors import NAMED
+from workloadmanager.engine import NAMED
 from workloadmanager.server.http._table import TABLE
 
 from .conftest import SECRET

@@ -12,7 +12,7 @@ from unittest.mock import patch
 import pytest
 from platformdirs import user_cache_path
 
-from workloadmanager.directory.calls._nodes import NodesOffer
+from workloadmanager.directory.calls.nodes import NodesOffer
 
 _REPOSITORY = Path(__file__).resolve().parents[3]
 _CACHE = user_cache_path("workloadmanager-tests") / "pythons"

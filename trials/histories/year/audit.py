@@ -12,7 +12,7 @@ from histories.year.running import HOLD, Running
 from histories.year.texts import total
 from histories.year.times import HOUR
 
-from workloadmanager.actors.transactions._reading import current_tasks
+from workloadmanager.engine.transactions._reading import current_tasks
 
 
 def month_of(time):

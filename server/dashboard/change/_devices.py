@@ -1,0 +1,115 @@
+"""The devices (WireGuard peers) of an app: their list, and the pages that add, show and remove one.
+
+The browser generates a device's private key, and never sends it.
+"""
+
+from typing import NamedTuple
+from urllib.parse import quote
+
+from .... import drafts
+from ....drafts.placement._network import entrance_of
+from ....engine import sees_secrets
+from ....engine.transactions._revisions import revisions_of
+from ....errors import Conflict, NotFound, PermissionDenied, WorkloadManagerError
+from ....models.documents import Data
+from ....rules import MAX_DEVICE_NAME, Case, NextAction
+from ....schema import to_dict
+from ..page._draft_manager import calls_of
+from ..page._labels import sentence_of
+from ..page._site import PageData, PageRequest
+from ._diff import device_names
+from ._page import about, changeable, may_change
+from ._review import own_review
+
+_MAX_INTERFACE_LENGTH = 15  # wg-quick names the interface after the file
+
+
+class ListedDevice(NamedTuple):
+    """A device in the list of an app."""
+
+    name: str
+    added: int
+    address: str
+    public_key: str
+    path: str  # of its page
+    waits: bool  # whether the revision that adds it waits for signatures
+
+
+def devices_of(page: PageRequest, case: Case) -> list[ListedDevice]:
+    """Return the devices of an app, including those of a pending revision. Only its parties get any."""
+    if not sees_secrets(page.caller, case):
+        return []
+    found = dict[str, ListedDevice]()
+    versions = dict(_versions(case))
+    with page.site.context.store.read() as reader:  # a call would decode the reservation again
+        texts = {revision.number: revision.json for revision in revisions_of(reader, case, list(versions))}
+    for number, text in texts.items():
+        devices = drafts.devices_in(versions[number], text)
+        for each, name in zip(devices, device_names(devices), strict=True):
+            fields = name, each.added or case.reservation.epoch, each.address, each.public_key
+            found.setdefault(
+                each.public_key, ListedDevice(*fields, _path(case, each.public_key), number != case.revision)
+            )
+    return list(found.values())
+
+
+def takes_devices(page: PageRequest, case: Case) -> bool:
+    """Return whether a new device could reach a network of an app."""
+    node_of = calls_of(page).directory.get_node
+    return any(entrance_of(to_dict(network), node_of)[0] for network in case.reservation.data_reservation.networks)
+
+
+def _versions(case: Case) -> list[tuple[int, Data]]:
+    waiting = [(case.proposal.number, case.proposal.data)] if case.proposal and case.state is NextAction.deploy else []
+    return [(case.revision, case.reservation.data_reservation), *waiting]
+
+
+def _path(case: Case, public_key: str) -> str:
+    return f"/reservations/{case.reservation.id}/device?key={quote(public_key, safe='')}"
+
+
+def device_page(page: PageRequest) -> PageData:
+    """Return the form for a new device, the page of the device in the URL, or the review of either."""
+    if public_key := page.request.query_params.get("key"):
+        return _one_device(page, public_key)
+    planner = changeable(page)
+    typed = {name: page.form.get(name, "") if page.form else "" for name in ("name", "public_key", "do")}
+    errors = {}
+    obstacle = ""
+    local = ""
+    try:
+        _, local = drafts.entrance(planner.manager, planner.base)
+    except Conflict as error:
+        obstacle = sentence_of(error.message)
+    try:
+        if typed.pop("do") == "review" and not obstacle:
+            plan = planner.plan_new_device(typed["name"], typed["public_key"])
+            after = _path(page.case, typed["public_key"])
+            return own_review(page, plan, "Add a device to", [*typed.items()], after=after)
+    except WorkloadManagerError as error:
+        errors["name" if error.path == "name" else "all"] = sentence_of(error.problems[0].message)
+    data = {"errors": errors, "is_sent": bool(errors), "obstacle": obstacle, "local": local}
+    return {**about(page), **data, "name": typed["name"], "max_length": MAX_DEVICE_NAME}
+
+
+def _one_device(page: PageRequest, public_key: str) -> PageData:
+    """Return the page of a device, or the review of its removal. The browser adds the private key to the file."""
+    case = page.case
+    if not sees_secrets(page.caller, case):
+        raise PermissionDenied("only the parties of an app see its devices")
+    if (device := next((each for each in devices_of(page, case) if each.public_key == public_key), None)) is None:
+        raise NotFound("this app has no such device; it may have been removed")
+    if page.form and page.form.get("do") == "review":
+        plan = changeable(page).plan_device_removal(public_key)
+        if not plan.text:
+            raise Conflict("the revision that waits for signatures removes this device already")
+        return own_review(page, plan, "Remove a device from", [])
+    node_of = calls_of(page).directory.get_node
+    return {
+        **about(page),
+        "template": "device_file",
+        "device": device,
+        "file": drafts.configuration_of(_versions(case)[device.waits][1], public_key, node_of),
+        "file_name": f"{(case.terms.name or f'app-{case.reservation.id}')[:_MAX_INTERFACE_LENGTH]}.conf",
+        "may_change": may_change(page) and case.state is NextAction.deploy,
+    }

@@ -1,0 +1,19 @@
+"""What the tests of the engine share."""
+
+import pytest
+
+from workloadmanager.engine import Documents
+
+
+@pytest.fixture
+def decoded(monkeypatch):
+    """The ids of the reservations that are decoded from now on, once for each time."""
+    ids = []
+    decode = Documents.case
+
+    def count(documents, record):
+        ids.append(record.id)
+        return decode(documents, record)
+
+    monkeypatch.setattr(Documents, "case", count)
+    return ids
