@@ -2,7 +2,7 @@
 
 from .network._networks import NetworkManager
 from .system._proc import find_proc_folder, has_namespaces
-from .system._tasks import Task
+from .tasks._task import Task
 
 
 def find_drift(task: Task, networks: NetworkManager) -> str:

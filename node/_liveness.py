@@ -1,13 +1,13 @@
 """Finds the containers whose programs do not run. It does not ask podman, which may be slow, or hang."""
 
-import math
 import time
 from contextlib import suppress
 from pathlib import Path
+from weakref import WeakKeyDictionary
 
 from .system._proc import is_alive
-from .system._tasks import Task
 from .system._workload import Record
+from .tasks._task import Task
 
 # Seconds for podman to say why a program has ended. A job gets longer, as it may have succeeded.
 _SERVICE_DELAY = 5.0
@@ -17,10 +17,11 @@ _START_TIME = 15.0  # seconds for a container to come back after a boot, before 
 
 
 class Liveness:
-    """Use it only from the agent's thread."""
+    """Notices dead programs. Use it only from the agent's thread."""
 
     def __init__(self) -> None:
         self._monitors = _find_monitors()  # of the containers that have outlived the last agent
+        self._found_dead = WeakKeyDictionary[Task, float]()  # when its program was first missed, by `time.monotonic`
 
     def is_down(self, task: Task) -> bool:
         """Return whether a task is taking long to start a program that should be running already."""
@@ -31,19 +32,18 @@ class Liveness:
             return False
         return not (workload.load_record() or Record()).is_done
 
-
-def fail_if_dead(task: Task) -> None:
-    """Fail a task whose program has ended, if its thread still waits for podman."""
-    # The task of a backup container watches that itself, and replaces it whenever the app's kept folders change.
-    is_exempt = task.workload.is_suspended or task.workload.options.backup
-    if task.state != "ok" or task.is_finished or not task.pid or is_exempt or is_alive(task.pid):
-        task.found_dead = math.inf
-        return
-    now = time.monotonic()
-    task.found_dead = min(task.found_dead, now)
-    delay = _SERVICE_DELAY if task.workload.options.restart == "always" else _JOB_DELAY
-    if now - task.found_dead >= delay:
-        task.fail_if_ok("its program has ended, and podman has not said why yet", "ended")
+    def fail_if_dead(self, task: Task) -> None:
+        """Fail a task whose program has ended, if its thread still waits for podman."""
+        # The task of a backup container watches that itself, and replaces it when the app's kept folders change.
+        is_exempt = task.workload.is_suspended or task.workload.options.backup
+        if task.state != "ok" or task.is_finished or not task.pid or is_exempt or is_alive(task.pid):
+            self._found_dead.pop(task, None)
+            return
+        now = time.monotonic()
+        found_dead = self._found_dead.setdefault(task, now)
+        delay = _SERVICE_DELAY if task.workload.options.restart == "always" else _JOB_DELAY
+        if now - found_dead >= delay:
+            task.fail_if_ok("its program has ended, and podman has not said why yet", "ended")
 
 
 def _find_monitors() -> dict[str, int]:

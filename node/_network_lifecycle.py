@@ -14,7 +14,8 @@ from .network._networks import NetworkManager
 from .network._wireguard import NodeHosts
 from .network._wireguard_peers import Peers
 from .ssh import Ports
-from .system._tasks import State, Task, Tasks, seconds_until
+from .tasks._phases import TaskEvent
+from .tasks._task import State, Task, Tasks, seconds_until
 from .traffic._recorder import Recorder
 
 
@@ -44,7 +45,7 @@ class NetworkLifecycle:
         self.gateway.sync()
         peers = Peers(workload, resource, netns, self.hosts_of)
         publisher = Publisher(self.gateway, workload, self.tasks.notify, partial(self.apps.is_stopped, workload))
-        task.is_created = True
+        task.advance(TaskEvent.CREATE)
         task.set("pending")  # wakes up the containers that wait
         while True:
             due = min(publisher.advance(), peers.advance())

@@ -19,7 +19,7 @@ from .system._cgroup import container_memory, find_cgroups, read_held_memory
 from .system._loop_disks import Fill, measure_fill
 from .system._pool import Pool
 from .system._proc import find_proc_folder
-from .system._tasks import Tasks
+from .tasks._task import Tasks
 
 logger = logging.getLogger(__name__)
 

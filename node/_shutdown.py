@@ -12,7 +12,7 @@ from graphlib import CycleError, TopologicalSorter
 from ..rules import DEFAULT_GRACE_PERIOD
 from .containers._commands import end_process, pidfd_of
 from .ssh._inside import runs
-from .system._tasks import Task
+from .tasks._task import Task
 
 logger = logging.getLogger(__name__)
 

@@ -10,8 +10,8 @@ from .containers._watcher import SETTLE_TIME
 from .system._disks import find_pool, is_pooled
 from .system._exits import load_runs
 from .system._pool import MAKE_ROOM
-from .system._tasks import Tasks, Trial
 from .system._workload import LocalWorkload, Record
+from .tasks._task import Tasks, UpdatePolicy
 
 _AWAITED_TIME = 1.0  # seconds after a restore, for a container that others wait for while the app is down
 
@@ -27,7 +27,7 @@ def refuse_full_pool(tasks: Tasks, changes: Sequence[Versions]) -> None:
             raise RuntimeError(f"its update has not begun, as it would have no room; {MAKE_ROOM}")
 
 
-def plan_trial(app: App | None, earlier: LocalWorkload, workload: LocalWorkload, seconds: float) -> Trial:
+def plan_trial(app: App | None, earlier: LocalWorkload, workload: LocalWorkload, seconds: float) -> UpdatePolicy:
     """Return the trial of a version. ``seconds`` is the node's ``trial_time``.
 
     A start has only a stopped version to go back to, and a restore only one that does not fit the restored data.
@@ -35,14 +35,14 @@ def plan_trial(app: App | None, earlier: LocalWorkload, workload: LocalWorkload,
     before = earlier.load_record()
     has_to_end = workload.options.is_job and bool(before and before.is_done)
     if workload.options.stopped or workload.options.backup:
-        return Trial(seconds, has_to_end)
+        return UpdatePolicy(seconds, has_to_end)
     if app and app.state.restored == workload.revision:
         is_awaited = any(workload.options.name in other.depends_on for other in app.revision.services.values())
-        return Trial(_AWAITED_TIME if is_awaited else SETTLE_TIME, has_to_end, can_go_back=False)
+        return UpdatePolicy(_AWAITED_TIME if is_awaited else SETTLE_TIME, has_to_end, can_go_back=False)
     if earlier.options.stopped or earlier.options.rerun < workload.options.rerun:
-        return Trial(SETTLE_TIME, has_to_end, can_go_back=False)
+        return UpdatePolicy(SETTLE_TIME, has_to_end, can_go_back=False)
     has_to_stay = not workload.options.is_job and before is not None and _kept_running(earlier, before)
-    return Trial(seconds, has_to_end, has_to_stay=has_to_stay)
+    return UpdatePolicy(seconds, has_to_end, has_to_stay=has_to_stay)
 
 
 def _kept_running(version: LocalWorkload, record: Record) -> bool:

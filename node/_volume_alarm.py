@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from ..rules import FULL
 from .system._disks import is_pooled
 from .system._loop_disks import Fill, measure_fill
-from .system._tasks import Task
+from .tasks._task import Task
 
 _ALARM_AT = 0.9
 _ALARM_ENDS_AT = 0.85  # lower, so that a use near the limit makes one notice, and not many

@@ -13,8 +13,9 @@ from .containers._dependencies import missing_volume
 from .containers._lifecycle import ContainerLifecycle
 from .system._disks import is_pooled, mount_disk
 from .system._loop_disks import GIB, allocate, grow_mounted, grow_unmounted, mount_after_check, unmount
-from .system._tasks import Task, Tasks
 from .system._workload import LocalWorkload
+from .tasks._phases import TaskEvent, TaskPhase
+from .tasks._task import Task, Tasks
 from .uploads._volume import CodeVolume
 
 
@@ -36,14 +37,13 @@ class VolumeLifecycle:
 
     def pause_users(self, volume: Task) -> None:
         """Stop the containers of a volume if its resize waits for that. They restart when the resize is over."""
-        if not volume.waits_for_users:
+        if volume.phase not in (TaskPhase.DRAIN_REQUESTED, TaskPhase.DRAINING):
             return
         for user in self.users_of(volume.workload):
             if user.paused_for is not volume:
-                trial = None if user.is_reported else user.trial
-                self._tasks.start(user.workload, self._pause, trial=trial, paused_for=volume)
-        volume.knows_users = True
-        self._tasks.notify()
+                trial = None if user.is_reported else user.update_policy
+                self._tasks.start(user.workload, self._pause, update_policy=trial, paused_for=volume)
+        volume.advance(TaskEvent.DRAIN)
 
     def end_users(self, volume: LocalWorkload) -> None:
         """Stop and fail the containers of a volume that is being deleted."""
@@ -51,24 +51,25 @@ class VolumeLifecycle:
             self._tasks.start(user.workload, partial(self._stop_and_fail, volume=volume.gwid))
 
     def _wait_for_users(self, task: Task) -> None:
-        def have_stopped() -> bool:
-            return all(each.has_stopped or (each.paused_for and each.is_finished) for each in self.users_of(volume))
+        def has_stopped(user: Task) -> bool:
+            return user.phase is TaskPhase.PAUSED or (user.paused_for is not None and user.is_finished)
 
-        volume = task.workload
-        task.waits_for_users = True
+        task.advance(TaskEvent.REQUEST_DRAIN)
         task.set("pending", "stopping its containers, to grow")
         try:
-            task.wait_until(lambda: task.knows_users and have_stopped())
+            task.wait_until(
+                lambda: task.phase is TaskPhase.DRAINING and all(map(has_stopped, self.users_of(task.workload)))
+            )
         finally:
-            task.waits_for_users = False
+            task.advance(TaskEvent.DRAINED)
         task.set("pending", "growing")
 
     def _pause(self, task: Task) -> None:
         self._lifecycle.stop(task)
-        task.has_stopped = True
+        task.advance(TaskEvent.PAUSE)
         task.set("pending", "waiting for its volume to grow")
         task.wait_until(lambda: task.paused_for is None or task.paused_for.is_finished)
-        task.has_stopped = False
+        task.advance(TaskEvent.RESUME)
         self._lifecycle.run_container(task)
 
     def _stop_and_fail(self, task: Task, volume: str) -> None:

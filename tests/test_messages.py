@@ -11,9 +11,9 @@ FOLDERS = ("actors", "apps", "cli", "client/agent", "drafts", "engine", "node", 
 FOR_RELEASED_NODES = REPOSITORY / "rules/status/_phases.py"
 WORDS = {"LATE", "RESTARTING", "NOT_HEALTHY", "AWAITS_UPLOAD", "DAMAGED", "REPAIRED"}
 MESSAGE = re.compile(
-    r"(workload|status|result|entry|backup|backups|report|self)\.(message|failure|lateness)|.*\.status\[1\]"
+    r"(workload|status|result|entry|backup|backups|report|self)\.(message|failure|lateness)|.*\.status\.message"
 )
-MESSAGE_OR_WORD = re.compile("|".join([r"\.(message|failure|lateness)\b", r"status\[1\]", *WORDS]))
+MESSAGE_OR_WORD = re.compile("|".join([r"\.(message|failure|lateness)\b", *WORDS]))
 SEARCHES = {"startswith", "endswith", "match", "search", "fullmatch", "find"}
 
 
@@ -49,7 +49,7 @@ def find_matches(text):
     "line",
     [
         'workload.message.startswith("it is late: ")',
-        "task.status[1] == HELD",
+        "task.status.message == HELD",
         "from .rules import DAMAGED; DAMAGED in reason",
     ],
 )

@@ -30,8 +30,8 @@ from ...rules import (
 from ...rules.hosting._signed_text import read_awaits_data, read_deleted_logs, read_name, read_needs_snapshot
 from ...rules.hosting._uploads import find_code_volume, list_uploaded_digests
 from ..network._gateway_access import GatewayAccess, plan_gateway_access
-from ..system._tasks import Task, Tasks
 from ..system._workload import LocalWorkload
+from ..tasks._task import Task, Tasks
 from ..trust._store import Origin, Text
 from ..uploads._volume import CodeVolume
 from ._manifest import GoodVersion, add_versions

@@ -13,8 +13,8 @@ from ...rules import Case
 from ...rules.hosting._uploads import CODE_REPORT
 from ...rules.validation._common_files import list_awaited_jobs
 from ..network._gateway_access import GatewayAccess
-from ..system._tasks import State, Task, Tasks
 from ..system._workload import LocalWorkload
+from ..tasks._task import State, Task, Tasks, TaskStatus
 from ..trust._store import Origin, Text
 from ._app import App, origin_of, read_revision
 from ._updates import drop_old_ways_back, record_failed_updates, report_way_back
@@ -155,10 +155,10 @@ class Apps:
             if not runs and (app.is_stuck or task.workload.is_suspended):
                 return True
             state: State = "failed" if app.is_stuck and not app.state.is_new else "pending"
-            if task.status != (state, obstacle):
+            if task.status != TaskStatus(state, obstacle):
                 task.set(state, obstacle)
             return False
-        task.uses_volumes = True
+        task.claim_volumes()
         return True
 
     def _has_folders(self, origin: Origin) -> bool:

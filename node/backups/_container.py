@@ -17,8 +17,9 @@ from ..containers._images import image_name
 from ..containers._lifecycle import ContainerLifecycle
 from ..containers._watcher import report_of
 from ..system._process import run
-from ..system._tasks import Task
 from ..system._workload import Record
+from ..tasks._phases import TaskEvent
+from ..tasks._task import Task
 from ._scratch import Scratch
 
 _MANIFEST = PurePosixPath(MANIFEST_PATH)
@@ -99,8 +100,7 @@ class BackupContainer:
         _scatter_process_ids(state.pid)
         containers.start(workload)
         self._inodes = inodes
-        task.pid = state.pid
-        task.stop_signal = state.stop_signal
+        task.advance(TaskEvent.START, pid=state.pid, stop_signal=state.stop_signal)
         task.result_data = {**report_of(workload, record), **addresses}
 
     def stop(self) -> None:

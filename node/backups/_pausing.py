@@ -3,7 +3,7 @@
 from functools import partial
 
 from ..containers._lifecycle import ContainerLifecycle
-from ..system._tasks import Task, Tasks
+from ..tasks._task import Task, Tasks
 from ._app import App, is_quiet
 
 _START_TIMEOUT = 600.0  # seconds for which a restore counts as pending while its containers start again
@@ -19,7 +19,7 @@ def stop_users(app: App, restorer: Task, lifecycle: ContainerLifecycle) -> None:
         busy = [task for task in app.list_users() if not is_quiet(task)]
         for task in busy:
             if task in paused and task.is_finished and task.state == "failed":
-                raise RuntimeError(f"{task.workload.gwid} cannot be stopped: {task.status[1]}")
+                raise RuntimeError(f"{task.workload.gwid} cannot be stopped: {task.status.message}")
         return not busy
 
     app.paused = None
@@ -58,16 +58,16 @@ def pause_users(app: App, tasks: Tasks, lifecycle: ContainerLifecycle) -> None:
         last = [task for task in left if task.workload.options.name not in needed] or left
         work = partial(_pause, lifecycle, list(paused))
         for task in last:
-            trial = None if task.is_reported else task.trial
-            paused.add(tasks.start(task.workload, work, trial=trial, paused_for=restorer))
+            trial = None if task.is_reported else task.update_policy
+            paused.add(tasks.start(task.workload, work, update_policy=trial, paused_for=restorer))
         left = [task for task in left if task not in last]
     app.paused = paused
     tasks.notify()
 
 
 def _pause(lifecycle: ContainerLifecycle, earlier: list[Task], task: Task) -> None:
-    task.wait_until(lambda: all(each.has_started or each.is_finished or not each.uses_volumes for each in earlier))
+    task.wait_until(lambda: all(each.was_started or each.is_finished or not each.uses_volumes for each in earlier))
     lifecycle.stop(task)
-    task.uses_volumes = False
+    task.release_volumes()
     task.set("pending")
     lifecycle.run_container(task)

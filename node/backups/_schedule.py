@@ -6,8 +6,9 @@ from dataclasses import dataclass
 
 from ...common.words import DAY
 from ...rules import Backup
-from ..system._tasks import Task
 from ..system._workload import LocalWorkload
+from ..tasks._phases import TaskPhase
+from ..tasks._task import Task
 from ._app import App
 from ._failures import PauseTooLong, Stalled
 
@@ -106,7 +107,7 @@ class Schedule:
         is_settled = app.settled == app.revision.text.number and not is_starting
         if not is_settled and time.monotonic() - app.revision.arrived < _SETTLE_TIMEOUT:
             return False
-        if not (is_settled or history.last or any(task.has_started for task in app.list_users())):
+        if not (is_settled or history.last or any(task.was_started for task in app.list_users())):
             return False
         if history.failure or history.repair == "snapshot" or (is_settled and history.settled != app.settled):
             return True
@@ -116,4 +117,4 @@ class Schedule:
 def _is_writing(task: Task) -> bool:
     """Return whether the node itself is changing a volume, or a program is using its grace period."""
     is_busy_volume = task.workload.kind == "volume" and not task.is_finished
-    return is_busy_volume or task.is_copying or task.is_ending
+    return is_busy_volume or task.freeze.is_copying or task.phase is TaskPhase.STOPPING

@@ -11,7 +11,8 @@ from ...rules.reservation._backups import DAMAGED
 from ..containers._lifecycle import ContainerLifecycle
 from ..system._podman import PodmanHangs
 from ..system._proc import is_alive
-from ..system._tasks import Task
+from ..tasks._phases import TaskPhase
+from ..tasks._task import Task
 from ._app import App, Update
 from ._apps import Apps
 from ._container import BackupContainer
@@ -232,7 +233,11 @@ class _Service:
         watch_answers = self._restic.watch_answers(_UPDATE_PATIENCE)
 
         def watch() -> None:
-            if app.obstacle or app.waiting_update != update or any(task.is_ending for task in app.list_users()):
+            if (
+                app.obstacle
+                or app.waiting_update != update
+                or any(task.phase is TaskPhase.STOPPING for task in app.list_users())
+            ):
                 raise Interrupted
             if is_stopped:
                 check_unchanged(app, tasks)
@@ -255,7 +260,7 @@ class _Service:
     def _take_running(self) -> Snapshot:
         def watch() -> None:
             self._watch()
-            if self._app.is_at_rest() or any(task.is_ending for task in self._app.list_users()):
+            if self._app.is_at_rest() or any(task.phase is TaskPhase.STOPPING for task in self._app.list_users()):
                 raise Interrupted
 
         return Snapshots(self._app, self._restic).take_running(self._backup.max_pause, watch)

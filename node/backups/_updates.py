@@ -18,8 +18,8 @@ from ...rules import Snapshot
 from ...rules.reservation._backups import find_last_sound
 from ..system._exits import load_runs
 from ..system._migrations import identify_program, load_migrations
-from ..system._tasks import Task
 from ..system._workload import LocalWorkload
+from ..tasks._task import Task
 from ._app import App, Update
 from ._state import BegunUpdate
 

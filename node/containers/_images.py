@@ -25,8 +25,8 @@ from ...rules.hosting._uploads import is_uploaded, read_image_digest
 from ..system._podman import Podman, PodmanHangs
 from ..system._podman_storage import Storage
 from ..system._process import run
-from ..system._tasks import KeyedSemaphore, Task
 from ..system._workload import RECORD_FILES, Image, LocalWorkload, Record, read_record
+from ..tasks._task import KeyedSemaphore, Task
 from ..uploads._loading import Uploads
 from ._pull_backoff import PullBackoff
 from ._pull_meter import UNPACKING, PullMeter
@@ -206,7 +206,7 @@ class Images:
     ) -> Image:
         for _ in range(_PULL_ATTEMPTS):
             pulled = self._fetch(task, record.image, name, login)
-            if parse_pull(task.status[1]):  # its last bytes would stay until the container starts
+            if parse_pull(task.status.message):  # its last bytes would stay until the container starts
                 task.set("pending", UNPACKING.format(name))
             self._storage.sync()
             if image := self._pin(workload, record, pulled, name):

@@ -21,7 +21,7 @@ from ..system._exec_processes import ExecTimer, kill_marked
 from ..system._podman import Podman
 from ..system._proc import NO_MAIN_THREAD, find_proc_folder, lacks_main_thread
 from ..system._process import enter_netns, spawn
-from ..system._tasks import Task
+from ..tasks._task import Task
 
 _DEFAULTS = Healthcheck(interval=30, timeout=30, start_interval=1, retries=3)
 _GRACE_PERIOD = 5.0  # seconds that a check gets beyond its timeout, as it shares the processor with others

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from ..system._tasks import Task
+from ..tasks._task import Task
 from ._registries import NO_SPACE, is_out_of_space
 
 UNKNOWN_LAYER = "layer not known"

@@ -27,8 +27,8 @@ from ..system._disks import bypass_mount, is_pooled, mount_disk
 from ..system._podman import ContainerState
 from ..system._pool import MAKE_ROOM
 from ..system._proc import find_proc_folder
-from ..system._tasks import Task
 from ..system._workload import LocalWorkload, Record
+from ..tasks._task import Task
 from ._copies import load_copies
 from ._files_beside import find_logs_of_copies
 from ._shares import Shares
@@ -169,7 +169,7 @@ class DatabaseLogs:
                 raise RuntimeError(missing_volume(gwid))
             with (
                 _explaining(workload, f"the log of {target} cannot be put beside it"),
-                task.copying(),
+                task.freeze.copying(),
                 home as resting,
                 _open_beside(pid, target) as beside,
             ):
@@ -309,7 +309,7 @@ class DatabaseLogs:
             raise RuntimeError(missing_volume(loan.volume))
         with (
             _explaining(workload, f"the log of {target} cannot be saved in its volume"),
-            task.copying(),
+            task.freeze.copying(),
             home or nullcontext() as resting,
             self._open_place(workload, loan.place) as folder,
         ):

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from ...client import InProgress
 from ...errors import in_words
 from ...rules.reservation._reports import CERTIFICATE_ENDS
-from ..system._tasks import State
 from ..system._workload import LocalWorkload
+from ..tasks._task import State
 from ._claims import Key
 from ._gateway import Gateway
 

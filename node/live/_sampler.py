@@ -15,7 +15,7 @@ from ..ssh._inside import runs
 from ..ssh._usage import find_memory_file, read_memory, read_processor_seconds
 from ..system._cgroup import find_cgroups
 from ..system._proc import find_proc_folder
-from ..system._tasks import Task
+from ..tasks._task import Task
 from ._samples import Sample, append_sample
 
 _CHECK_INTERVAL = 1.0  # seconds

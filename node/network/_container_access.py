@@ -11,8 +11,8 @@ from ...rules import unseal_options
 from ...rules.hosting._option_checks import check_ports, check_shared_networks
 from ..containers._arguments import write_hosts
 from ..containers._dependencies import Dependencies
-from ..system._tasks import Task
 from ..system._workload import LocalWorkload
+from ..tasks._task import Task
 from ._namespace import Namespace
 from ._open_ports import OpenPorts
 from ._shared_members import Members
@@ -40,7 +40,9 @@ class Reach:
 
     def grant(self, task: Task) -> None:
         """Give a version what it asks for, or raise why not. What a rollback needs is kept for it until `settle`."""
-        self._update(task, self._find_network(task), can_go_back=bool(task.trial and task.trial.can_go_back))
+        self._update(
+            task, self._find_network(task), can_go_back=bool(task.update_policy and task.update_policy.can_go_back)
+        )
 
     def lend_networks(self, task: Task) -> None:
         """Connect a container that runs a command in place of its program. It gets no ports."""

@@ -11,8 +11,8 @@ from typing import Any
 
 from ...errors import WorkloadManagerError
 from ..system._process import enter_netns
-from ..system._tasks import State
 from ..system._workload import LocalWorkload
+from ..tasks._task import State
 from ._namespace import Namespace
 from ._wireguard import NodeHosts, find_endpoints, has_host_names, set_endpoints
 

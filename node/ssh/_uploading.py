@@ -33,7 +33,7 @@ def serve_upload(work: Work, app: App, request: protocol.UploadRequest) -> None:
     code = _await_volume(work, app, digest, request.revision)
 
     def check() -> None:
-        while any(task.is_frozen for task in app.list_tasks()):  # in a pool, nothing else holds these writes
+        while any(task.freeze.is_frozen for task in app.list_tasks()):  # in a pool, nothing else holds these writes
             work.wait(POLL_INTERVAL)
         if digest not in app.revision.uploads:
             raise PermissionDenied(f"revision {app.revision.text.number}, which the node has, does not name this")

@@ -9,7 +9,7 @@ from ...client import ssh_protocol as protocol
 from ..system._cgroup import container_memory, find_cgroups, read_counter
 from ..system._disks import is_pooled, measure_disk
 from ..system._proc import find_proc_folder
-from ..system._tasks import Task
+from ..tasks._task import Task
 from ._inside import runs
 
 _SAMPLE_TIME = 0.5  # seconds over which the use of the cores is measured

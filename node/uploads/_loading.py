@@ -11,8 +11,8 @@ from ...rules.reservation._files import FileVersion
 from ..backups._app import App
 from ..backups._apps import Apps
 from ..files.syncing._sent_files import SentFiles
-from ..system._tasks import Task
 from ..system._workload import Record
+from ..tasks._task import Task, TaskStatus
 from ._store import DamagedBlob
 from ._volume import CodeVolume
 
@@ -99,7 +99,7 @@ def _has_arrived(app: App, task: Task, digest: str, awaiting: str) -> bool:
             return True
         if state.restored == task.workload.revision:
             raise RuntimeError(f"the snapshot does not have its upload; {_ADVICE}")
-    message = obstacle or awaiting
-    if task.status != ("pending", message):
-        task.set("pending", message, "" if obstacle else "awaits_upload")
+    status = TaskStatus("pending", obstacle) if obstacle else TaskStatus("pending", awaiting, "awaits_upload")
+    if task.status != status:
+        task.set(*status)
     return False

@@ -12,8 +12,8 @@ from workloadmanager.node.backups._updates import find_failed_update, record_fai
 from workloadmanager.node.system._exits import record_exit, record_start
 from workloadmanager.node.system._migrations import note_start, note_success
 from workloadmanager.node.system._podman import ContainerState
-from workloadmanager.node.system._tasks import Tasks
 from workloadmanager.node.system._workload import LocalWorkload
+from workloadmanager.node.tasks._task import Tasks
 from workloadmanager.node.trust._store import Origin
 
 

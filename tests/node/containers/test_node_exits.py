@@ -15,8 +15,8 @@ from workloadmanager.node.system._exits import load_runs, record_exit, record_ki
 from workloadmanager.node.system._log_quote import quote_log  # private: these languages have no images here
 from workloadmanager.node.system._podman import ContainerState, Podman  # private: as above
 from workloadmanager.node.system._process import Timeouts  # private: as above
-from workloadmanager.node.system._tasks import KeyedSemaphore, Tasks, Trial  # private: as above
 from workloadmanager.node.system._workload import LocalWorkload, Record  # private: as above
+from workloadmanager.node.tasks._task import KeyedSemaphore, Tasks, UpdatePolicy  # private: as above
 from workloadmanager.rules import Healthcheck, append_log_lines, split_log_lines
 
 SERVICE = "trap exit TERM; echo begins; until [ -e /end ]; do sleep 0.1; done; mv /end /last; . /last"
@@ -102,9 +102,9 @@ def watching(workload, record, age, trial=None, *, has_data=False, check=None):
             watcher.reaches_data = lambda: has_data
             watcher.watch(pidfd, check, None)
 
-        task = Tasks(threading.Condition(), threading.Event()).start(workload, work, trial=trial)
+        task = Tasks(threading.Condition(), threading.Event()).start(workload, work, update_policy=trial)
         beginnings = ("", "starting", "waiting for its health check to pass")
-        until(lambda: task.state != "pending" or task.status[1] not in beginnings, "the first look")
+        until(lambda: task.state != "pending" or task.status.message not in beginnings, "the first look")
         yield task
         task.cancel()
         until(lambda: task.is_finished, "the end of the task")
@@ -113,10 +113,10 @@ def watching(workload, record, age, trial=None, *, has_data=False, check=None):
 @pytest.mark.parametrize(("age", "state"), [(200, "pending"), (301, "failed")])
 def test_a_new_container_has_five_minutes_to_open_its_published_port_and_is_watched_further(workload, age, state):
     with watching(workload, Record(awaits_ports=True), age) as task:
-        assert (task.state, "listen on 0.0.0.0:" in task.status[1], task.is_finished) == (state, True, False)
+        assert (task.state, "listen on 0.0.0.0:" in task.status.message, task.is_finished) == (state, True, False)
 
 
-@pytest.mark.parametrize("trial", [None, Trial(10, has_to_end=False)], ids=["new", "revision"])
+@pytest.mark.parametrize("trial", [None, UpdatePolicy(10, has_to_end=False)], ids=["new", "revision"])
 @pytest.mark.parametrize("has_data", [False, True])
 @pytest.mark.parametrize(("age", "state"), [(200, "pending"), (301, "failed")])
 def test_a_short_health_check_does_not_cut_those_five_minutes(workload, age, state, has_data, trial):
@@ -130,25 +130,25 @@ def test_a_short_health_check_does_not_cut_those_five_minutes(workload, age, sta
 def test_a_node_names_the_ports_that_are_open_in_place_of_the_published_one(workload, monkeypatch, age):
     monkeypatch.setattr("workloadmanager.node.containers._probes._listening", lambda _: iter([443, 80, 80]))
     with watching(workload, Record(awaits_ports=True), age) as task:
-        assert "; it listens on 80, 443" in task.status[1]
+        assert "; it listens on 80, 443" in task.status.message
 
 
 def test_a_published_port_that_opens_between_two_looks_is_not_named_as_another_one(workload, monkeypatch):
     monkeypatch.setattr("workloadmanager.node.containers._watcher.find_closed_ports", lambda *_: {8080})
     monkeypatch.setattr("workloadmanager.node.containers._probes._listening", lambda _: iter([8080]))
     with watching(workload, Record(awaits_ports=True), 1) as task:
-        assert task.status[1].endswith("0.0.0.0:8080, which is published")
+        assert task.status.message.endswith("0.0.0.0:8080, which is published")
 
 
 def test_a_revision_that_never_opens_its_published_port_fails_its_trial(workload):
-    with watching(workload, Record(awaits_ports=True), 301, Trial(10, has_to_end=False)) as task:
+    with watching(workload, Record(awaits_ports=True), 301, UpdatePolicy(10, has_to_end=False)) as task:
         until(lambda: task.is_finished, "the end of the trial")
-        assert "it does not listen on its published port" in task.status[1]
+        assert "it does not listen on its published port" in task.status.message
 
 
 def test_such_a_revision_is_only_late_if_it_has_data(workload):
-    with watching(workload, Record(awaits_ports=True), 301, Trial(10, has_to_end=False), has_data=True) as task:
-        assert (task.status[1].startswith("it is late: "), task.is_finished) == (True, False)
+    with watching(workload, Record(awaits_ports=True), 301, UpdatePolicy(10, has_to_end=False), has_data=True) as task:
+        assert (task.status.message.startswith("it is late: "), task.is_finished) == (True, False)
 
 
 def test_each_retry_of_a_command_gets_a_longer_timeout_until_an_hour_has_passed_without_one():
@@ -161,7 +161,7 @@ def test_each_retry_of_a_command_gets_a_longer_timeout_until_an_hour_has_passed_
 
 def test_a_container_that_an_earlier_node_started_runs_on_with_a_closed_port(workload):
     with watching(workload, Record(is_prepared=True), 301) as task:
-        assert task.status == ("ok", "")
+        assert task.status == ("ok", "", "")
 
 
 @pytest.mark.parametrize(

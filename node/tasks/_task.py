@@ -1,7 +1,6 @@
 """Runs the work on each workload in its own thread, so that it blocks neither other workloads nor the polls."""
 
 import logging
-import math
 import os
 import select
 import threading
@@ -9,17 +8,19 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from ...errors import InputError, in_words
+from ..system._podman import PodmanHangs
+from ..system._workload import LocalWorkload
 from ..uploads._volume import CodeVolume
-from ._podman import PodmanHangs
-from ._workload import LocalWorkload
+from ._freeze_state import FreezeState
+from ._phases import TRANSITIONS, TaskEvent, TaskPhase
 
 logger = logging.getLogger(__name__)
 
 State = Literal["pending", "ok", "failed"]
-TaskPhase = Literal["", "late", "awaits_upload", "awaits_podman", "held", "ended"]
+Cause = Literal["", "late", "awaits_upload", "awaits_podman", "ended"]
 
 _HANG_BACKOFF = 5.0  # seconds until the retry after podman timed out
 _CANCEL_INTERVAL = 0.2  # seconds between checks for cancellation while a task waits for a semaphore
@@ -29,16 +30,16 @@ class Cancelled(Exception):
     """Ends the thread of a task that was replaced by another."""
 
 
-class Report(NamedTuple):
-    """How a task is doing. It is replaced as a whole, so that other threads read parts that belong together."""
+class TaskStatus(NamedTuple):
+    """What a task tells the customer. It is replaced as a whole, so that other threads read parts that fit together."""
 
     state: State = "pending"
     message: str = ""  # what it waits for, or why it failed
-    phase: TaskPhase = ""  # what other code has to know of that
+    cause: Cause = ""  # what other code has to know of that
 
 
-class Trial(NamedTuple):
-    """What a new version of a container has to achieve, or be rolled back."""
+class UpdatePolicy(NamedTuple):
+    """What a new version of a container has to achieve in its trial, or be rolled back."""
 
     seconds: float  # how long it has to run
     has_to_end: bool  # whether it has to exit with code 0, as the previous version of the job did
@@ -47,120 +48,149 @@ class Trial(NamedTuple):
 
 
 class Task:
-    """Deploys and watches a workload, or deletes it. The agent's thread reads its attributes.
+    """Deploys and watches a workload, or deletes it, in a thread of its own. Other threads read how far it is.
 
-    A task starts as ``pending``. It becomes ``ok`` when its work returns, and ``failed`` when its work raises. While
-    the work runs, it can also `set` either state, and switch between them.
+    Its `phase` changes only by `advance`. Its `state` starts as ``pending``, becomes ``ok`` when its work returns, and
+    ``failed`` when its work raises. While the work runs, it can also `set` either state, and switch between them.
     """
 
     def __init__(
-        self, workload: LocalWorkload, changed: threading.Condition, news: threading.Event, *, deletes: bool
+        self,
+        workload: LocalWorkload,
+        changed: threading.Condition,
+        news: threading.Event,
+        *,
+        deletes: bool = False,
+        update_policy: UpdatePolicy | None = None,
+        paused_for: Task | None = None,
     ) -> None:
-        self.workload = workload
-        self.deletes = deletes
-        self.report = Report()
+        self.workload: Final = workload
+        self.deletes: Final = deletes
+        self.update_policy: Final = update_policy
+        self.paused_for: Final = paused_for  # the resize or restore for which its container is stopped and restarted
+        self.started: Final = time.monotonic()
+        self.freeze: Final = FreezeState()
         self.result_data: Mapping[str, object] | None = None  # sent to the server with its result
-        self.is_created = False  # its network is set up, or its container exists and has populated its volumes
-        self.has_started = False  # whether the program of its container was started
-        self.pid = 0  # of that program
-        self.stop_signal = ""  # of that program
-        self.found_dead = math.inf  # when the agent first missed that program, by `time.monotonic`
-        self.waits_for: Callable[[], Task | None] = lambda: None  # returns the container that it depends on
-        self.is_finished = False  # whether its thread has ended
-        self.is_reported = False  # whether the agent knows that it is no longer pending
-        self.started = time.monotonic()
-        self.finished = 0.0  # when its thread ended, by `time.monotonic`
-        self.trial: Trial | None = None
-        self.paused_for: Task | None = None  # the growth or restore for which its container is stopped and restarted
-        self.has_stopped = False  # whether that container is stopped now
-        self.waits_for_users = False  # for a volume: it can grow only after its containers have stopped
-        self.knows_users = False  # for a volume: whether the containers that mount it have been told to stop
         self.code: CodeVolume | None = None  # for the volume with uploaded images, once it is mounted
-        self.uses_volumes = True  # its container has a program, or has been admitted to its volumes
-        self.is_copying = False  # whether the node is populating its volumes, or moving its data
-        self.is_ending = False  # whether the node is waiting for its program to end
-        self.thawed = 0.0  # when a backup last thawed its volumes, by `time.monotonic`; infinite during a freeze
-        self.is_paused = False  # whether that freeze pauses its container
-        self.intervened = 0.0  # when `intervening` last ended, likewise
-        self.entries: list[float] = []  # when each `entering` began that has not ended, likewise
+        self._phase = TaskPhase.PREPARING
+        self._past_phases = {self._phase}
+        self._status = TaskStatus()
+        self._pid = 0
+        self._stop_signal = ""
+        self._find_dependency: Callable[[], Task | None] | None = None
+        self._uses_volumes = True
+        self._is_reported = False
+        self._is_cancelled = False
         self._changed = changed
         self._news = news
-        self._is_cancelled = False
         self._wakeup = os.eventfd(0, os.EFD_CLOEXEC)
 
     @property
-    def status(self) -> tuple[State, str]:
-        """Its state, with its message."""
-        state, message, _ = self.report
-        return state, message
+    def phase(self) -> TaskPhase:
+        return self._phase
+
+    @property
+    def status(self) -> TaskStatus:
+        return self._status
 
     @property
     def state(self) -> State:
-        return self.report.state
+        return self._status.state
 
     @property
-    def phase(self) -> TaskPhase:
-        return self.report.phase
+    def pid(self) -> int:
+        """The first process of its container; 0 until that has one."""
+        return self._pid
 
     @property
-    def is_frozen(self) -> bool:
-        """Whether a backup has frozen its volumes, or paused its container."""
-        return self.thawed == math.inf
+    def stop_signal(self) -> str:
+        return self._stop_signal
+
+    @property
+    def was_created(self) -> bool:
+        return TaskPhase.CREATED in self._past_phases
+
+    @property
+    def was_started(self) -> bool:
+        """Whether its program runs, or has run."""
+        return TaskPhase.RUNNING in self._past_phases or TaskPhase.COMPLETED in self._past_phases
+
+    @property
+    def is_finished(self) -> bool:
+        return self._phase is TaskPhase.FINISHED
 
     @property
     def is_late(self) -> bool:
         """Whether its program runs, but should have been ready by now."""
-        return self.phase == "late"
+        return self._status.cause == "late"
+
+    @property
+    def is_reported(self) -> bool:
+        """Whether the agent knows that it is no longer pending."""
+        return self._is_reported
+
+    @property
+    def uses_volumes(self) -> bool:
+        """Whether its container has a program, or has been admitted to its volumes."""
+        return self._uses_volumes
+
+    @property
+    def dependency(self) -> Task | None:
+        """The task of the container that it is waiting for."""
+        find = self._find_dependency
+        return find() if find else None
 
     @property
     def is_blocked(self) -> bool:
         """Whether its container waits for an upload or depends on a failed one, directly or indirectly."""
-        if self.phase == "awaits_upload":
+        if self._status.cause == "awaits_upload":
             return True
-        other = self.waits_for()
+        other = self.dependency
         return other is not None and (other.state == "failed" or other.is_blocked)
 
-    def set(self, state: State, message: str = "", phase: TaskPhase = "") -> None:
+    def advance(self, event: TaskEvent, *, pid: int | None = None, stop_signal: str | None = None) -> None:
+        """Go to the phase that follows an event, and note the container's process if that changes with it."""
         with self._changed:
-            if self.report != (state, message, phase):
-                self.report = Report(state, message, phase)
+            phase = TRANSITIONS.get((self._phase, event))
+            if phase is None:
+                raise RuntimeError(f"the node's task got the event {event} in its phase {self._phase}")
+            if pid is not None:
+                self._pid = pid
+            if stop_signal is not None:
+                self._stop_signal = stop_signal
+            self._past_phases.add(phase)
+            self._phase = phase
+            self._changed.notify_all()
+
+    def set(self, state: State, message: str = "", cause: Cause = "") -> None:
+        with self._changed:
+            if self._status != (state, message, cause):
+                self._status = TaskStatus(state, message, cause)
                 self._news.set()
             self._changed.notify_all()
 
-    def fail_if_ok(self, message: str, phase: TaskPhase = "") -> None:
+    def fail_if_ok(self, message: str, cause: Cause = "") -> None:
         """Set its status from another thread, unless its own has got further."""
         with self._changed:
             if self.state == "ok" and not self.is_finished:
-                self.set("failed", message, phase)
+                self.set("failed", message, cause)
 
-    @contextmanager
-    def intervening(self) -> Iterator[None]:
-        """Tell backups that the node writes to its volumes, or starts a program. Pausing containers holds neither."""
-        self.intervened = math.inf
-        try:
-            yield
-        finally:
-            self.intervened = time.monotonic()
+    def mark_reported(self) -> None:
+        with self._changed:
+            self._is_reported = True
 
-    @contextmanager
-    def entering(self) -> Iterator[None]:
-        """Tell backups that a command of the customer has set out for its container."""
-        began = time.monotonic()
-        self.entries.append(began)
-        try:
-            yield
-        finally:
-            self.entries.remove(began)
+    def claim_volumes(self) -> None:
+        with self._changed:
+            self._uses_volumes = True
 
-    @contextmanager
-    def copying(self) -> Iterator[None]:
-        """Tell backups that its volumes are not whole."""
-        self.is_copying = True
-        try:
-            with self.intervening():
-                yield
-        finally:
-            self.is_copying = False
+    def release_volumes(self) -> None:
+        with self._changed:
+            self._uses_volumes = False
+
+    def depend_on(self, find: Callable[[], Task | None] | None) -> None:
+        """Say how to find its `dependency`, whose task can be replaced at any time. None ends the wait."""
+        with self._changed:
+            self._find_dependency = find
 
     def cancel(self) -> None:
         """End the work at its next wait. Containers that it started keep running."""
@@ -192,24 +222,31 @@ class Task:
 
     def run(self, work: Callable[[Task], None], previous: Task | None) -> None:
         """Do the work, after the previous task of the workload has ended."""
-        outcome: tuple[State, str] = "pending", ""
+
+        def attempt() -> None:
+            try:
+                work(self)
+            except PodmanHangs:
+                self.advance(TaskEvent.RETRY)
+                raise
+
+        outcome = TaskStatus()
         try:
             with self._changed:
                 self._changed.wait_for(lambda: previous is None or previous.is_finished)
-            self.repeat_while_podman_hangs(lambda: work(self))
-            outcome = "ok", ""
+            self.repeat_while_podman_hangs(attempt)
+            outcome = TaskStatus("ok")
         except Cancelled:
             pass
         except Exception as error:  # noqa: BLE001 - it concerns only this workload, whose customer reads it
-            outcome = "failed", str(error) if isinstance(error, RuntimeError | InputError) else in_words(error)
+            reason = str(error) if isinstance(error, RuntimeError | InputError) else in_words(error)
+            outcome = TaskStatus("failed", reason)
         finally:
             with self._changed:
-                self.report = Report(*outcome)
-                self.finished = time.monotonic()
-                self.is_finished = True
+                self._status = outcome
+                self.advance(TaskEvent.FINISH)
                 self._news.set()
                 os.close(self._wakeup)
-                self._changed.notify_all()
 
     def repeat_while_podman_hangs[T](self, step: Callable[[], T]) -> T:
         """Return the result of a step, once podman has answered in time."""
@@ -244,14 +281,14 @@ class Tasks:
         work: Callable[[Task], None],
         *,
         deletes: bool = False,
-        trial: Trial | None = None,
+        update_policy: UpdatePolicy | None = None,
         paused_for: Task | None = None,
     ) -> Task:
         """Start a task, and cancel the workload's previous one."""
         previous = self._tasks.get(workload.name)
-        task = Task(workload, self._changed, self._news, deletes=deletes)
-        task.trial = trial
-        task.paused_for = paused_for
+        task = Task(
+            workload, self._changed, self._news, deletes=deletes, update_policy=update_policy, paused_for=paused_for
+        )
         if previous:
             previous.cancel()
             task.result_data = previous.result_data
