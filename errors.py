@@ -1,8 +1,9 @@
 """The errors of this package, and what they have for programs and for people (``docs/reference/errors.md``)."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass
-from typing import Any, ClassVar, Self
+from dataclasses import dataclass, field
+from string.templatelib import Template
+from typing import Any, ClassVar, Literal, NamedTuple, Self
 
 __all__ = [
     "Conflict",
@@ -48,10 +49,78 @@ def in_words(error: BaseException) -> str:
     return f"{type(error).__name__}: {text}" if text else type(error).__name__
 
 
-def split_advice(message: str) -> tuple[str, str]:
-    """Return the cause in a message, and what to do about it. Messages have the form ``cause; advice``."""
-    cause, _, advice = message.partition("; ")
-    return cause, advice
+Code = Literal["", "warning", "ignored", "route", "index"]
+"""What a front end can know of a message without reading it.
+
+A ``warning`` has to be read before signing, ``ignored`` is about a key of a Compose file that has no effect, ``route``
+says which gateway an order uses, and ``index`` is a problem of a store that a rebuild repairs.
+"""
+
+
+class Hint(NamedTuple):
+    """A way on that a message names, and that depends on the front end."""
+
+    flag: str  # what works in a terminal; the message has these words
+    key: str | None = None  # what works in a form, usually a key of a Compose file; None if it needs a terminal
+
+    @classmethod
+    def listing(cls, name: str, values: Iterable[str], *, command: str = "") -> Self:
+        """Return the hint for a flag that can be repeated, and has a list of the same name in a Compose file."""
+        values = list(values)
+        flags = [command, *(f"--{name} {value}" for value in values)]
+        return cls(" ".join(flags).lstrip(), f"x-workloadmanager: {{{name}: [{', '.join(values)}]}}")
+
+    def __str__(self) -> str:
+        return self.flag
+
+
+UP = Hint("up")
+"""The command, for a message whose advice no form can follow."""
+
+
+class Message(str):
+    """A sentence for a terminal, with what other front ends need to know of it. A template can hold hints and messages.
+
+    A ``suggestion`` says what to do, and is added after a semicolon.
+    """
+
+    code: Code
+    hints: tuple[Hint, ...]
+    suggestion: str
+
+    def __new__(
+        cls, text: str | Template, suggestion: str | Template = "", *, code: Code = "", hints: tuple[Hint, ...] = ()
+    ) -> Self:
+        if isinstance(text, cls) and not (suggestion or code or hints):
+            return text
+        cause, first_hints = _render(text)
+        suggested, last_hints = _render(suggestion)
+        message = super().__new__(cls, f"{cause}; {suggested}" if suggested else cause)
+        message.code = code
+        message.hints = hints + first_hints + last_hints
+        message.suggestion = suggested
+        return message
+
+    @property
+    def cause(self) -> str:
+        """The sentence without its suggestion."""
+        return self.removesuffix(f"; {self.suggestion}") if self.suggestion else str(self)
+
+
+def as_warning(text: str | Template) -> Message:
+    """Return a remark that the customer has to read before signing."""
+    return Message(t"Warning: {Message(text)}", code="warning")
+
+
+def _render(text: str | Template) -> tuple[str, tuple[Hint, ...]]:
+    """Return a text as a printable string, and its hints."""
+    words = []
+    hints = list[Hint]()
+    for part in text if isinstance(text, Template) else [text]:
+        value, form = (part, "") if isinstance(part, str) else (part.value, part.format_spec)
+        words.append(format(value, form))
+        hints += [value] if isinstance(value, Hint) else value.hints if isinstance(value, Message) else []
+    return printable("".join(words)), tuple(hints)
 
 
 def _shortened(sentence: str) -> str:
@@ -72,9 +141,15 @@ class Problem:
     source: str = ""  # the file, by the name that the user gave; empty for a message
     line: int = 0  # the line in that file, counted from 1; 0 if there is none
     next_step: str = ""  # becomes the error's `next_step` if this is its only problem
+    # A `Message` brings these along.
+    code: Code = field(default="", compare=False, repr=False)
+    hints: tuple[Hint, ...] = field(default=(), compare=False, repr=False)
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "message", _shortened(self.message))
+        if isinstance(self.message, Message):
+            object.__setattr__(self, "code", self.message.code or self.code)
+            object.__setattr__(self, "hints", self.message.hints + self.hints)
+        object.__setattr__(self, "message", str(_shortened(self.message)))
         object.__setattr__(self, "path", _shortened(self.path))
 
     @property
@@ -107,7 +182,8 @@ class WorkloadManagerError(Exception):
         advice: str = "",
     ) -> None:
         self.errors: tuple[Problem, ...] = tuple(errors)
-        self.message = message if self.errors else _shortened(message)
+        self.message = str(message if self.errors else _shortened(message))
+        self._message = message if isinstance(message, Message) else None
         super().__init__(self.message)
         self.path = _shortened(path)
         self.call = call
@@ -125,7 +201,23 @@ class WorkloadManagerError(Exception):
     @property
     def problems(self) -> tuple[Problem, ...]:
         """All problems: those in ``errors``, or else the error itself as the only one."""
-        return self.errors or (Problem(self.message, self.path),)
+        return self.errors or (Problem(self.message, self.path, hints=self.hints),)
+
+    @property
+    def hints(self) -> tuple[Hint, ...]:
+        """Those of its message, and of all its problems."""
+        own = self._message.hints if self._message else ()
+        return own + tuple(hint for problem in self.errors for hint in problem.hints)
+
+    @property
+    def suggestion(self) -> str:
+        """The end of its message that says what to do, if that is a `Message` with one."""
+        return self._message.suggestion if self._message else ""
+
+    @property
+    def cause(self) -> str:
+        """Its message without the `suggestion`."""
+        return self._message.cause if self._message and self.suggestion else self.message
 
     def as_dict(self) -> dict[str, Any]:
         """Return the parts that are known as plain data: kind, message, path, call, errors."""

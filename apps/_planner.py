@@ -10,7 +10,7 @@ from ..client.status._wal import read_left_logs
 from ..drafts.backups._ways_back import iter_way_back_remarks
 from ..drafts.revisions._code_folders import allow_deleting_logs, check_code_folders, inspect_code_folders
 from ..drafts.revisions._data import add_data_plan
-from ..errors import Conflict, InputError
+from ..errors import Conflict, InputError, as_warning
 from ..models.manager import Manager
 from ..rules.hosting._signed_text import read_deleted_logs
 from ._app import find_absent_nodes, is_live, select_own_workloads
@@ -282,7 +282,7 @@ def _iter_losses(change: drafts.Change) -> Iterator[str]:
             yield f"The data of volume {step.name or step.workload_id} is deleted for good."
         if step.workload_id in late_ids:
             interruption = f"{step.name or step.workload_id} may be migrating its data, and this interrupts it"
-            yield f"Warning: {interruption}. Read its logs first."
+            yield as_warning(f"{interruption}. Read its logs first.")
 
 
 def _iter_remarks(change: drafts.Change) -> Iterator[str]:

@@ -84,7 +84,7 @@ def attach_steps[Result](plan: Plan[Result], context: Context, steps: Callable[[
     Raises:
         ConsentNeeded: the plan has an objection.
     """
-    plan.warnings = list(dict.fromkeys([*context.warned, *plan.warnings]))
+    plan.warnings = list(dict.fromkeys(map(str, [*context.warned, *plan.warnings])))
     if plan.objection:
         raise ConsentNeeded(plan, plan.objection)
     if not context.dry_run:

@@ -12,6 +12,7 @@ from ..client.status._pulls import parse_pull
 from ..client.status._updates import advise_on_updates
 from ..common.words import duration
 from ..drafts.backups._ways_back import describe_last_snapshot, is_snapshot_required, lacks_snapshot
+from ..errors import as_warning
 from ..models.manager import Manager
 from ..models.replies import ReservationWithStatus, StatusWorkload
 from ..rules.status._workloads import refine_status, summarize_workload
@@ -130,7 +131,7 @@ class Tracker:
         self._unsaved_revision = reply.status.revision
         if not (self._manager and is_snapshot_required(self._manager, reply)):
             way_back = describe_last_snapshot(reply, int(time()))
-            self._unsaved = f"Warning: the update goes on without a snapshot. {way_back}"
+            self._unsaved = as_warning(f"the update goes on without a snapshot. {way_back}")
 
     def _count_seconds(self, workload: StatusWorkload) -> int:
         key = (workload.workload_id, workload.node_id)

@@ -10,7 +10,7 @@ import msgspec
 from .. import drafts
 from ..client.status._reach import describe_reach
 from ..drafts.placement._neighbours import Member, list_members, list_neighbours
-from ..errors import Conflict, printable
+from ..errors import Conflict, Hint, Message, as_warning, printable
 from ..models.manager import Manager
 from ..models.node_lookup import look_up_nodes
 from ..models.replies import ReservationWithStatus
@@ -83,7 +83,7 @@ def _holds_ports(member: Member) -> bool:
 def _check_ports(manager: Manager, services: Sequence[Member], neighbours: Sequence[Member]) -> list[str]:
     """Refuse a port that the node or another app has. Return a warning for one that a stopped app will need."""
     _refuse_node_ports(manager, [service for service in services if service.options.ports])
-    warnings = []
+    warnings = list[str]()
     for service in services:
         for other in neighbours:
             common = service.options.ports.keys() & other.options.ports.keys()
@@ -92,7 +92,7 @@ def _check_ports(manager: Manager, services: Sequence[Member], neighbours: Seque
             holder = f"{other.options.name} of {other.app}"
             if _holds_ports(other):
                 raise _refuse_port(service, min(common), holder, f"stop that, close it there, or {_OTHER_PORT}")
-            warnings.append(printable(f"Warning: {holder} cannot start while this app has {min(common)}."))
+            warnings.append(as_warning(f"{holder} cannot start while this app has {min(common)}."))
     return warnings
 
 
@@ -100,7 +100,8 @@ def _refuse_node_ports(manager: Manager, services: Sequence[Member]) -> None:
     for node in look_up_nodes(manager, (service.node_id for service in services)).values():
         uses = {f"{node.ssh_port}/tcp": ("the SSH of its node", f"give the node another --ssh-port, or {_OTHER_PORT}")}
         if node.gateway:
-            gateway = ("the gateway of its node", "use --publish for a website, and --open SERVICE:PORT for the rest")
+            publish, opening = Hint("--publish", "a public name"), Hint.listing("open", ["SERVICE:PORT"])
+            gateway = ("the gateway of its node", Message(t"use {publish} for a website, and {opening} for the rest"))
             uses |= {"80/tcp": gateway, "443/tcp": gateway}
         for service in services:
             taken = uses.keys() & service.options.ports.keys()
@@ -109,7 +110,7 @@ def _refuse_node_ports(manager: Manager, services: Sequence[Member]) -> None:
 
 
 def _refuse_port(service: Member, port: str, holder: str, advice: str) -> Conflict:
-    return Conflict(printable(f"{service.options.name} cannot open {port}, as {holder} has it; {advice}"))
+    return Conflict(Message(f"{service.options.name} cannot open {port}, as {holder} has it", advice))
 
 
 def _describe_services(services: Sequence[Member], neighbours: Sequence[Member]) -> Iterator[str]:
@@ -126,7 +127,7 @@ def _describe_network(network: str, services: Sequence[Member], neighbours: Sequ
     if near:
         yield f"In the network {network}, it meets {_name_apps(near)}."
     if far:
-        yield f"Warning: in the network {network}, it does not meet {_name_apps(far)}, as only apps of one node do."
+        yield as_warning(f"in the network {network}, it does not meet {_name_apps(far)}, as only apps of one node do.")
     yield from _warn_of_short_names(network, neighbours)
     if not (near or far):
         others = ", ".join(_list_networks(neighbours))
@@ -139,7 +140,7 @@ def _describe_network(network: str, services: Sequence[Member], neighbours: Sequ
         if name in shared_names:
             rule = "Each reaches its own service by it, and further apps reach the one that joined first"
         rivals = _name_apps(_select_named(network, name, near))
-        yield f"Warning: in the network {network}, {name} is also a name in {rivals}. {rule}."
+        yield as_warning(f"in the network {network}, {name} is also a name in {rivals}. {rule}.")
 
 
 def _warn_of_short_names(network: str, neighbours: Sequence[Member]) -> Iterator[str]:
@@ -147,8 +148,8 @@ def _warn_of_short_names(network: str, neighbours: Sequence[Member]) -> Iterator
     joined = {(member.project, name) for member in neighbours for name in member.options.shared_networks}
     for project, name in sorted(joined):
         if f"{project}_{name}".lower() == network and (project, network) not in joined:
-            advice = f"Run its up again with --join {name} --join {network}."
-            yield f"Warning: {project} is in the network {name}, and not in {network}. {advice}"
+            again, join = Hint("Run its up again", "Paste its file again"), Hint.listing("join", [name, network])
+            yield as_warning(t"{project} is in the network {name}, and not in {network}. {again} with {join}.")
 
 
 def _describe_losses(before: Sequence[Member], after: Sequence[Member], neighbours: Sequence[Member]) -> Iterator[str]:
@@ -157,10 +158,10 @@ def _describe_losses(before: Sequence[Member], after: Sequence[Member], neighbou
         near = _select_near(network, before, neighbours)
         staying = _list_names(network, after)
         if near and not staying:
-            yield printable(f"Warning: in the network {network}, it leaves {_name_apps(near)} behind.")
+            yield as_warning(f"in the network {network}, it leaves {_name_apps(near)} behind.")
         for name in sorted(_list_names(network, before) - staying):
             if heirs := _name_apps(_select_named(network, name, near), "or"):
-                yield printable(f"Warning: in the network {network}, the name {name} then leads to {heirs}.")
+                yield as_warning(f"in the network {network}, the name {name} then leads to {heirs}.")
 
 
 def _list_networks(members: Iterable[Member]) -> list[str]:

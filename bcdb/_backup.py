@@ -13,7 +13,7 @@ import msgspec
 from lmdb.verify import VerifyError, verify
 
 from ..common.private_files import new_private_file
-from ..errors import Conflict, InputError, Unavailable
+from ..errors import Conflict, InputError, Message, Unavailable
 from ._files import DATA_FILE, LOCK_FILE, METADATA_FILE, made_beside
 from ._lmdb import LmdbTables, LmdbView, translated
 from ._lmdb_open import LAYOUT, opened, read_layout
@@ -119,7 +119,9 @@ def verify_pages(directory: Path) -> None:
             found = [str(error)]
     if found:
         reason = f"{found[0]}{_more(found)}"
-        raise Unavailable(f"the store {directory} is damaged on disk: {reason}; load the last archive or backup")
+        raise Unavailable(
+            Message(f"the store {directory} is damaged on disk: {reason}", "load the last archive or backup")
+        )
 
 
 def read_copy(directory: Path, progress: Progress | None = None, *, checks: bool) -> tuple[int, Contents]:

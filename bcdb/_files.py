@@ -17,7 +17,7 @@ from tempfile import mkdtemp
 
 from ..common.paths import path_exists
 from ..common.private_files import sync
-from ..errors import Conflict, InputError, Unavailable
+from ..errors import Conflict, InputError, Message, Unavailable
 
 MEMORY = ":memory:"  # the path of a temporary store
 _SCHEME = re.compile(r"\s*([A-Za-z][A-Za-z0-9+.-]*)://")
@@ -65,7 +65,7 @@ def is_intact_backup(path: str | Path) -> bool:
 def refuse_change_of_backup(path: str | Path) -> Unavailable:
     """Return the error for a change of a backup, which could not be restored afterwards."""
     advice = "name another folder, or make a store from it with `bcdb restore`"
-    return Unavailable(f"{path} is a backup, and a change would spoil it; {advice}")
+    return Unavailable(Message(f"{path} is a backup, and a change would spoil it", advice))
 
 
 def is_database(path: str | Path) -> bool:
@@ -81,7 +81,7 @@ def require_folder(path: str | Path) -> None:
         return
     scheme = _SCHEME.match(str(path))
     if scheme and not _DATABASE.match(str(path)):
-        raise InputError(f"this version has no {scheme[1]} store; name a directory, or {MEMORY}")
+        raise InputError(Message(f"this version has no {scheme[1]} store", f"name a directory, or {MEMORY}"))
     raise InputError("give the address of a database as a string of the form postgresql://user@host/name")
 
 
@@ -147,8 +147,10 @@ def _in_use(directory: Path, *, exclusive: bool) -> Conflict:
     found = processes_of(directory)
     holders = f"process{'es' if len(found) > 1 else ''} {', '.join(map(str, found))}" if found else "another process"
     if exclusive:
-        return Conflict(f"the store {directory} is open in {holders}; stop it and try again")
-    return Conflict(f"the store {directory} is being compacted or upgraded by {holders}; try again when that is done")
+        return Conflict(Message(f"the store {directory} is open in {holders}", "stop it and try again"))
+    return Conflict(
+        Message(f"the store {directory} is being compacted or upgraded by {holders}", "try again when that is done")
+    )
 
 
 def processes_of(directory: Path) -> tuple[int, ...]:
@@ -225,13 +227,15 @@ def made_beside(target: Path) -> Iterator[Path]:
     staging = _locate_staging(target)
     try:
         if not (path_exists(target.parent) and target.parent.is_dir()):
-            raise InputError(f"there is no folder {target.parent}; make it, or name another path")
+            raise InputError(Message(f"there is no folder {target.parent}", "make it, or name another path"))
         staging.mkdir(mode=0o700, exist_ok=True)
         with ExitStack() as cleaning:
             try:
                 cleaning.enter_context(locked(staging, exclusive=True, timeout=0))
             except Conflict as error:
-                raise Conflict(f"another process is creating {target}; wait for it, or name another path") from error
+                raise Conflict(
+                    Message(f"another process is creating {target}", "wait for it, or name another path")
+                ) from error
             cleaning.callback(shutil.rmtree, staging, ignore_errors=True)
             _refuse_taken(target)
             folder = Path(mkdtemp(dir=staging))
@@ -259,4 +263,4 @@ def _locate_staging(target: Path) -> Path:
 
 def _refuse_taken(target: Path) -> None:
     if target.is_symlink() or (path_exists(target) and not (target.is_dir() and not any(target.iterdir()))):
-        raise Conflict(f"there is something at {target} already; name a new folder, or move that one away")
+        raise Conflict(Message(f"there is something at {target} already", "name a new folder, or move that one away"))

@@ -12,7 +12,7 @@ from weakref import WeakSet
 
 import lmdb
 
-from ..errors import Conflict, Overloaded, Problem, Unavailable, WorkloadManagerError
+from ..errors import Conflict, Message, Overloaded, Problem, Unavailable, WorkloadManagerError
 from ._files import refuse_change_of_backup
 from .tables._recent import note_commit
 from .tables._records import StoreSize
@@ -20,33 +20,40 @@ from .tables._transaction import TablesTransaction
 from .tables._view import ENDED, TABLES, WritableView
 from .tables._writer import Batch, Committer
 
-_REASONS: dict[type[Exception] | int, str] = {
-    lmdb.MapFullError: "is full: it reached the size that it was opened with; open it with a larger map_size",
-    lmdb.InvalidError: "is not an LMDB database, or its file is damaged; load the last archive into a new directory",
-    lmdb.CorruptedError: "is damaged on disk; load the last archive into a new directory",
-    lmdb.PageNotFoundError: "is damaged on disk; load the last archive into a new directory",
-    lmdb.BadTxnError: "is damaged on disk, or the disk failed; check it, and load the last archive if it is damaged",
-    lmdb.VersionMismatchError: "was written by another version of LMDB; open it with that one and export it",
-    lmdb.PanicError: "stopped after a failed write; close it, check the disk, and open it again",
-    lmdb.MapResizedError: "was enlarged by another process; open it again, with a larger map_size",
+_REASONS: dict[type[Exception] | int, tuple[str, str]] = {
+    lmdb.MapFullError: ("is full: it reached the size that it was opened with", "open it with a larger map_size"),
+    lmdb.InvalidError: (
+        "is not an LMDB database, or its file is damaged",
+        "load the last archive into a new directory",
+    ),
+    lmdb.CorruptedError: ("is damaged on disk", "load the last archive into a new directory"),
+    lmdb.PageNotFoundError: ("is damaged on disk", "load the last archive into a new directory"),
+    lmdb.BadTxnError: (
+        "is damaged on disk, or the disk failed",
+        "check it, and load the last archive if it is damaged",
+    ),
+    lmdb.VersionMismatchError: ("was written by another version of LMDB", "open it with that one and export it"),
+    lmdb.PanicError: ("stopped after a failed write", "close it, check the disk, and open it again"),
+    lmdb.MapResizedError: ("was enlarged by another process", "open it again, with a larger map_size"),
     lmdb.IncompatibleError: (
-        "has unused pages that cannot be left out; copy it without compacting, or load an archive into a new directory"
+        "has unused pages that cannot be left out",
+        "copy it without compacting, or load an archive into a new directory",
     ),
-    errno.ENOSPC: "cannot be written: the disk is full; make room and try again",
-    errno.EDQUOT: "cannot be written: the disk quota is used up; make room and try again",
-    errno.EFBIG: "cannot be written: its file may not grow; raise the limit on file sizes and try again",
-    errno.EIO: "cannot be read or written: the disk is full or fails; look at its free space and the system's log",
-    errno.EACCES: "cannot be opened by this user; give it permission to read and write there",
-    errno.EPERM: "cannot be opened by this user; give it permission to read and write there",
-    errno.EROFS: "is on a disk that is mounted read-only; mount it for writing, or move the store",
-    errno.ENOTDIR: "is not a directory; name the directory that holds the store, or a new one",
-    errno.ENOENT: "is gone: its file or a part of its path was removed; restore it, and start again",
-    errno.ENOMEM: "needs more memory than the system gives; allow the process more, or use a smaller map_size",
+    errno.ENOSPC: ("cannot be written: the disk is full", "make room and try again"),
+    errno.EDQUOT: ("cannot be written: the disk quota is used up", "make room and try again"),
+    errno.EFBIG: ("cannot be written: its file may not grow", "raise the limit on file sizes and try again"),
+    errno.EIO: ("cannot be read or written: the disk is full or fails", "look at its free space and the system's log"),
+    errno.EACCES: ("cannot be opened by this user", "give it permission to read and write there"),
+    errno.EPERM: ("cannot be opened by this user", "give it permission to read and write there"),
+    errno.EROFS: ("is on a disk that is mounted read-only", "mount it for writing, or move the store"),
+    errno.ENOTDIR: ("is not a directory", "name the directory that holds the store, or a new one"),
+    errno.ENOENT: ("is gone: its file or a part of its path was removed", "restore it, and start again"),
+    errno.ENOMEM: ("needs more memory than the system gives", "allow the process more, or use a smaller map_size"),
     errno.EAGAIN: (
-        "is open in another process with the same process number, as happens with two containers on one volume; start "
-        "one of them with an init (docker run --init), or let them share process numbers (--pid), and try again"
+        "is open in another process with the same process number, as happens with two containers on one volume",
+        "start one of them with an init (docker run --init), or let them share process numbers (--pid), and try again",
     ),
-    errno.EMFILE: "cannot be opened: this process has too many open files; raise the limit",
+    errno.EMFILE: ("cannot be opened: this process has too many open files", "raise the limit"),
 }
 """The message for each LMDB exception and errno: what is wrong with the store, and what to do."""
 
@@ -253,14 +260,16 @@ def _before(cursor: lmdb.Cursor[bytes], stop: bytes) -> bool:
 def refusal(error: lmdb.Error | OSError, location: str) -> WorkloadManagerError:
     """Translate an error of LMDB or the operating system to ours, for the store at ``location``."""
     if isinstance(error, lmdb.ReadersFullError):
-        return Overloaded("the store has too many readers at once; try again after a moment")
+        return Overloaded(Message("the store has too many readers at once", "try again after a moment"))
     if isinstance(error, lmdb.Error) and "closed/deleted/dropped" in str(error):  # py-lmdb has no class for it
         return Unavailable(ENDED)
     code = error.errno if isinstance(error, OSError) else getattr(error, "code", None)
     known = _REASONS.get(type(error)) or _REASONS.get(code or 0)
     # Only callers on this machine see the path; clients get the message without it.
-    outside = Problem(f"the store {known or 'failed; the log of the host has the details'}", source=location)
-    return Unavailable(f"the store {location} {known or f'failed: {error}'}", errors=[outside])
+    cause, suggestion = known or ("failed", "the log of the host has the details")
+    outside = Problem(f"the store {cause}; {suggestion}", source=location)
+    inside = Message(f"the store {location} {cause}", suggestion) if known else f"the store {location} failed: {error}"
+    return Unavailable(inside, errors=[outside])
 
 
 @contextmanager
@@ -288,7 +297,9 @@ def refuse_open(directory: Path) -> None:
                 "it; fork while nothing uses the store, or start a new process instead"
             )
         if not tables.closed and tables.is_at(directory):
-            raise Conflict(f"the store {directory} is open in this process already; use that one, or close it first")
+            raise Conflict(
+                Message(f"the store {directory} is open in this process already", "use that one, or close it first")
+            )
 
 
 def _is_used_by_other_threads() -> bool:

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from ..client.status._labels import AppLabel
-from ..errors import Conflict, InputError, NotFound, Problem
+from ..errors import Conflict, InputError, NotFound, Problem, as_warning
 from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..models.replies import FoundNode, ReservationWithStatus, Status
@@ -291,7 +291,7 @@ class App:
         is_old_node = not self._changes_later(nodes)
         keep_secrets(customer, made, None, only_with_options=is_old_node)
         record_builds(made, None, self._project)
-        return ["Warning: its node cannot change what runs until its farmer upgrades it."] if is_old_node else []
+        return [as_warning("its node cannot change what runs until its farmer upgrades it.")] if is_old_node else []
 
     def _changes_later(self, node_ids: list[str]) -> bool:
         with suppress(NotFound):  # the registration reports it

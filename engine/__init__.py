@@ -32,8 +32,9 @@ from .runtime._access import (
 )
 from .runtime._actor import Actor, ActorStopped, Inbox, ask_async, ask_into
 from .runtime._call import CallActor, call_of
-from .runtime._context import NAMED, Context, Directory, Phonebook, id_of
+from .runtime._context import NAMED, Context, id_of
 from .runtime._documents import Documents, History
+from .runtime._lookups import Directory, Phonebook
 from .runtime._metrics import ELSEWHERE, Happened, Meters, RateLimit
 from .runtime._replies import ErrorDetails, Reply
 from .transactions._accepting import with_accepted

@@ -240,7 +240,7 @@ class Access:
         now = self._context.clock()
         sessions = read_sessions(self._context.store, now)
         callers = [_role(session.role) or Caller(Role.guest) for session in sessions]
-        user_keys = self._context.keys_of({caller.tid for caller in callers if caller.role is Role.user})
+        user_keys = self._context.users.keys_of({caller.tid for caller in callers if caller.role is Role.user})
         for session, caller in zip(sessions, callers, strict=True):
             keys = (bytes.fromhex(user_keys.get(caller.tid, "")),) if caller.tid else self._operator_keys
             if not session.key or session.key in keys:

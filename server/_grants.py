@@ -50,7 +50,7 @@ class Grants:
     def _read_keys(self, callers: set[Caller]) -> dict[Caller, str]:
         """Return the present key of each caller in hex, or an empty string. May block."""
         users = {caller for caller in callers if caller.role is Role.user}
-        user_keys = self._context.keys_of({user.tid for user in users})
+        user_keys = self._context.users.keys_of({user.tid for user in users})
         keys = {user: user_keys.get(user.tid, "").lower() for user in users}
         for node in callers - users:
             keys[node] = (self._context.node_key_of(node.node_id) or b"").hex()

@@ -7,7 +7,7 @@ from ...client.status._labels import AppLabel
 from ...common.amounts import size_in
 from ...drafts.backups._app_names import AppKey, AppName
 from ...drafts.backups._restic import delete_snapshots
-from ...errors import Conflict, InputError
+from ...errors import Conflict, InputError, as_warning
 from ...models.replies import ReservationWithStatus
 from ...rules.validation._warnings import describe_files_beside
 from .._app import App
@@ -85,7 +85,7 @@ def _warn_of_files_beside(app: ReservationWithStatus) -> Iterator[str]:
     names = {workload.workload_id: workload.name for workload in app.status.workloads}
     for result in app.reservation.results:
         if files := rules.report_of(result).unsaved_beside:
-            yield f"Warning: {describe_files_beside(names.get(result.workload_id) or result.workload_id, files)}."
+            yield as_warning(f"{describe_files_beside(names.get(result.workload_id) or result.workload_id, files)}.")
 
 
 def find_repository(context: Context, app_or_url: AppOrUrl) -> drafts.Repository:

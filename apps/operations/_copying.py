@@ -9,6 +9,7 @@ from ... import drafts, rules
 from ...common.words import DAY
 from ...drafts.backups._checks import describe_replaced, warn_of_empty_folders
 from ...drafts.backups._folders import KeptSizes, require_root_size
+from ...errors import as_warning
 from ...models.replies import ReservationWithStatus
 from ...rules.reservation._backups import KEPT_FEATURE
 from .._app import App, is_live, list_hosts, list_own_gwids
@@ -96,7 +97,7 @@ class CopyOrder:
         fitted = self._draft(context, replace(home, seconds=days * DAY), backups)
         if days == MAX_DAYS:
             return fitted
-        warning = f"Warning: it is ordered for only {days} days, as your balance is low. Pay in before it ends."
+        warning = as_warning(f"it is ordered for only {days} days, as your balance is low. Pay in before it ends.")
         return replace(fitted, remarks=[*fitted.remarks, warning])
 
     def _draft(self, context: Context, home: NewHome, backups: drafts.Backups) -> drafts.NewOrder:

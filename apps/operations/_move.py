@@ -16,7 +16,7 @@ from ...drafts.backups._moving import start_replaced
 from ...drafts.backups._sizes import Sizes, fit_sizes
 from ...drafts.revisions._endings import list_done
 from ...drafts.revisions._entries import list_uploads
-from ...errors import Conflict, InputError, PermissionDenied, Unavailable
+from ...errors import Conflict, InputError, PermissionDenied, Unavailable, as_warning
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
 from ...rules.status._phases import read_damage
@@ -85,7 +85,7 @@ class _Move:
         snapshot_id = self._await_code_snapshot(old)
         copy, warnings = self._make_copy(old)
         if has_cosigners(old.reply):
-            warnings.append("Warning: the app is down while its co-signers sign the start of the new reservation.")
+            warnings.append(as_warning("the app is down while its co-signers sign the start of the new reservation."))
         source = self._find_source()
         return CopyOrder(
             name=name_copy(old.reply),

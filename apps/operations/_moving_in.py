@@ -19,7 +19,7 @@ from ... import drafts, rules
 from ...client import ssh_protocol
 from ...common.words import format_bytes
 from ...drafts.revisions._stopping import start_with_data
-from ...errors import Conflict, WorkloadManagerError, printable
+from ...errors import Conflict, WorkloadManagerError, as_warning, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
@@ -57,7 +57,7 @@ def find_old_project(
         except Conflict as error:
             if not context.dry_run:
                 raise
-            old.lines.append(f"Warning: {error.message}. {advice}")
+            old.lines.append(as_warning(f"{error.message}. {advice}"))
     if sources.asks_registries:
         old.lines += old.compare_images(sources.logins)
     return old
@@ -70,13 +70,15 @@ def warn_of_space(manager: Manager, order: Reservation, project: drafts.Project,
         total = sum(survey.size for survey in old.surveys.values())
         free = (node.pool.disk - node.pool.used_disk) * _MIB
         if total > free:
-            yield f"Warning: its data takes {format_bytes(total)}, and the pool has only {format_bytes(free)} free."
+            yield as_warning(f"its data takes {format_bytes(total)}, and the pool has only {format_bytes(free)} free.")
         return
     for name, volume in project.volumes.items():
         survey = old.surveys.get(name)
         if survey and survey.size > volume.size * _GIB:
             advice = f"Give it more, with --volume-size {name}=SIZE"
-            yield f"Warning: the volume {name} has {volume.size} GiB for {format_bytes(survey.size)} of data. {advice}"
+            yield as_warning(
+                f"the volume {name} has {volume.size} GiB for {format_bytes(survey.size)} of data. {advice}"
+            )
 
 
 def plan_wait_for_start(context: Context, base: drafts.RevisionBase) -> Plan[App]:

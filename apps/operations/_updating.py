@@ -4,6 +4,7 @@ from ... import drafts
 from ...client.status._updates import is_refused_for_snapshot
 from ...drafts.backups._ways_back import describe_last_snapshot
 from ...drafts.revisions._edits import Edit, Edits, edit
+from ...errors import as_warning
 from .._app import App
 from .._context import Context, refuse_stale_plan
 from .._errors import WorkloadsFailed
@@ -25,7 +26,7 @@ def await_update(context: Context, app: App, change: drafts.Change) -> App:
     if base.newest.text != change.text:
         raise refuse_stale_plan(reply)
     cause = f": {reply.status.backup.failure}" if reply.status.backup.failure else ""
-    context.warn([f"Warning: the update has got no snapshot, so the earlier version still runs{cause}."])
+    context.warn([as_warning(f"the update has got no snapshot, so the earlier version still runs{cause}.")])
     question = f"{describe_last_snapshot(reply, context.now)} Go on without a snapshot?"
     refusal = "the update is not applied, and the earlier version runs on; run up again once its backups work"
     context.on_event(Question(question, refusal))

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from random import Random
 from typing import NamedTuple
 
-from ...errors import InputError, Internal
+from ...errors import InputError, Internal, Message
 from . import _keys as keys
 from ._mending import mend
 from ._reader import Reader, TablesReader
@@ -15,7 +15,6 @@ from ._transaction import TablesTransaction
 from ._view import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View, WritableView
 
 _log = logging.getLogger(__name__)
-_REBUILD = "; rebuild the indexes"
 _WRONG_TYPE = "it was written with a value of a wrong type, which a rebuild converts"
 
 
@@ -31,11 +30,11 @@ class Indexed(NamedTuple):
 
 def is_index_problem(problem: str) -> bool:
     """Return whether `Store.rebuild` repairs a problem that a check has found."""
-    return problem.endswith((_REBUILD, _WRONG_TYPE))
+    return Message(problem).code == "index"
 
 
 def _index_problem(cause: str) -> str:
-    return cause + _REBUILD
+    return Message(cause, "rebuild the indexes", code="index")
 
 
 def check_tables(view: View, reader: TablesReader, progress: Progress | None = None) -> list[str]:
@@ -101,8 +100,9 @@ def _mend_rows(view: WritableView, transaction: TablesTransaction) -> None:
 
 
 def _describe_damage(kind: type, stored: bytes, what: str) -> str:
-    cause = "its stored bytes are damaged" if mend(kind, stored) is None else _WRONG_TYPE
-    return f"{what} cannot be read: {cause}"
+    if mend(kind, stored) is None:
+        return f"{what} cannot be read: its stored bytes are damaged"
+    return Message(f"{what} cannot be read: {_WRONG_TYPE}", code="index")
 
 
 def _each_indexed(view: View) -> Iterator[Indexed]:

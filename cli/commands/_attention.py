@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ...common.words import duration
+from ...rules.lifecycle._task_kinds import TASK_KINDS
 from .._command import command
 from .._lazy import rules
 from .._session import Session
@@ -15,46 +16,6 @@ from .._text import Column, time_text
 if TYPE_CHECKING:
     from ...models.replies import AttentionActor
 
-DOES = {
-    "sign_customer": "sign as the customer",
-    "sign_provision": "sign for provision",
-    "sign_farmer": "sign that they were paid",
-    "set_workload_result": "report on workloads",
-    "workload_deleted": "delete workloads",
-    "look": "look at a workload that failed",
-    "upload": "run up, to finish an upload",
-    "check_backups": "find out why a backup is overdue or damaged",
-    "check_certificate": "find why a certificate is not renewed",
-    "allow_pause": "allow backups a longer pause",
-    "free_space": "enlarge a volume that is nearly full, or delete files",
-    "free_port": "stop a program that has taken an open port",
-    "outage": "ask the farmer about an offline node",
-    "sign_extend": "agree to an extension",
-    "sign_extend_paid": "sign that an extension is paid",
-    "sign_change": "agree to a change",
-    "sign_change_paid": "sign that more capacity is paid",
-    "payment_returned": "say that a payment is back",
-    "refund": "return a payment",
-    "end": "extend what ends soon, or copy its data",
-    "nodes_approve": "approve nodes",
-    "node_offline": "bring nodes back online",
-    "node_clone": "shut down the copy of a node, then resume it",
-    "node_disk": "free space on the disk of nodes",
-    "node_images": "free space for images on nodes",
-    "node_run": "free space in /run of nodes",
-    "node_names": "repair the name servers of nodes",
-    "node_firewall": "fix the firewall of nodes",
-    "node_certificate": "find why a certificate is not renewed at",
-    "node_pool": "free space in the pool of nodes",
-    "node_memory": "free memory on nodes",
-    "compare_payments": "compare `farm earnings` with the payments received",
-}
-"""The actions by the call that performs them."""
-DOES_FREE = {
-    "sign_farmer": "accept what is free",
-    "sign_extend_paid": "accept a free extension",
-    "sign_change_paid": "accept more capacity, which is free",
-}
 SHOWN_BY_NODE = ("nodes_approve", "node_")  # how the tasks begin for which `node show` has advice
 MAX_SHOWN = 5  # how many reservations are listed for each actor
 SHORT_ID = 12  # how much of a node's id is shown; commands take its beginning
@@ -73,7 +34,8 @@ def _first(things: Sequence[object], number: int) -> str:
 
 
 def _does(actor: AttentionActor) -> str:
-    action = (DOES | DOES_FREE if actor.free else DOES).get(actor.does, actor.does)
+    kind = TASK_KINDS.get(actor.does)  # a later server can have more kinds
+    action = kind.worded(is_free=actor.free).action if kind else actor.does
     if actor.nodes and actor.does != "compare_payments":
         return f"{action}: {_first([node_id[:SHORT_ID] for node_id in actor.nodes], actor.number)}"
     return action

@@ -6,7 +6,7 @@ from contextlib import suppress
 import msgspec
 
 from ...common.words import date, duration
-from ...errors import Conflict, NotFound, printable
+from ...errors import Conflict, Hint, Message, NotFound, as_warning, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
@@ -24,7 +24,8 @@ from ._folders import KeptSizes, list_declared_folders, list_used_folders, list_
 from ._repository import SESSION_TOKEN
 from ._store import BackupStore, find_store_of
 
-NO_BACKUPS = "No backups: its data has one copy, on its node. --backup STORE adds them."
+_ADD_BACKUPS = Hint("--backup STORE adds them", "The page of the app can turn them on")
+NO_BACKUPS = Message(t"No backups: its data has one copy, on its node. {_ADD_BACKUPS}.")
 
 
 def review_backups(manager: Manager, reservation: Reservation, version: Version, ends: int) -> list[str]:
@@ -42,11 +43,13 @@ def review_backups(manager: Manager, reservation: Reservation, version: Version,
     ]
     if lacking := list_unreadable(version, manager.phonebook.get(tid).pubkey):
         lines.append(
-            f"Warning: only its node can read the secrets of {', '.join(lacking)}, so it cannot be restored elsewhere. "
-            "Give them once more."
+            as_warning(
+                f"only its node can read the secrets of {', '.join(lacking)}, so it cannot be restored elsewhere. "
+                "Give them once more."
+            )
         )
     if SESSION_TOKEN in container.fields["secret_environment"]:
-        lines.append(f"Warning: backups fail once {SESSION_TOKEN} expires. A login without one needs no renewal.")
+        lines.append(as_warning(f"backups fail once {SESSION_TOKEN} expires. A login without one needs no renewal."))
     if store := find_store_of(manager, tid, backup.to):
         check_apart(store, container.fields["node_id"])
         lines += _warn_of_store(manager, store, container.fields["node_id"], ends)
@@ -131,11 +134,11 @@ def warn_of_empty_folders(
             label = container.name or f"container {container.id}"
             folders_by_service[label] = _name_folders(container, folders, report)
     warnings = [
-        f"Warning: the data of {service} in {folders} is on no volume and in no snapshot, so it starts empty."
+        as_warning(f"the data of {service} in {folders} is on no volume and in no snapshot, so it starts empty.")
         for service, folders in folders_by_service.items()
     ]
     for service, paths in list_code_folders(copy).items():
-        warnings.append(f"Warning: what {service} has written beside its code in {paths} is in no snapshot.")
+        warnings.append(as_warning(f"what {service} has written beside its code in {paths} is in no snapshot."))
     return [*warnings, *_warn_of_copied_folders(copy)]
 
 
@@ -143,7 +146,7 @@ def _warn_of_copied_folders(version: Version) -> Iterator[str]:
     for service in version.services.values():
         options = msgspec.convert(service.options, WorkloadOptions)
         if paths := printable(" and ".join(list_copied_folders(options, options))):
-            yield f"Warning: what {service.name} has written to {paths} is in no snapshot. {HOW_TO_KEEP}."
+            yield as_warning(f"what {service.name} has written to {paths} is in no snapshot. {HOW_TO_KEEP}.")
 
 
 def describe_replaced(old: ReservationWithStatus) -> list[str]:
@@ -174,7 +177,7 @@ def _warn_of_store(manager: Manager, store: BackupStore, node_id: str, ends: int
 
     with suppress(NotFound):  # a lost node
         if find_farmer(node_id) == find_farmer(store.node_id):
-            yield f"Warning: one farmer has both this app and its store {store.name}."
+            yield as_warning(f"one farmer has both this app and its store {store.name}.")
     store_end = max(store.status.ends, store.status.renewal.until)
     if ends_too_early(store_end, ends, store.reservation.epoch, is_private=store.status.private):
-        yield f"Warning: the store {store.name} ends first, on {date(store_end)}, with all its backups."
+        yield as_warning(f"the store {store.name} ends first, on {date(store_end)}, with all its backups.")

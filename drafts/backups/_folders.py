@@ -7,7 +7,7 @@ import posixpath
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
-from ...errors import Conflict, printable
+from ...errors import Conflict, as_warning, printable
 from ...models.documents import Reservation
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
@@ -158,8 +158,8 @@ def review_restore(manager: Manager, present: RevisionBase, saved: Saved, *, rol
             mounted = [path for path in report.mounted_image_volumes if find_mountpoint(layouts[name], path)]
             used[name] = [*used.get(name, ()), *mounted]
     then_by_now = {now: earlier[then] for then, now in names.items()}
-    warnings = [
-        f"Warning: the snapshot lacks the data of {_name_folders({name: lacking})}, so that stays as it is."
+    warnings: list[str] = [
+        as_warning(f"the snapshot lacks the data of {_name_folders({name: lacking})}, so that stays as it is.")
         for name, folders in used.items()
         if (lacking := [path for path in folders if not find_mountpoint(then_by_now.get(name, ()), path)])
     ]
@@ -167,7 +167,7 @@ def review_restore(manager: Manager, present: RevisionBase, saved: Saved, *, rol
         return warnings
     for name in sorted(saved.kept.keys() - names.keys()):
         left_out = _name_folders({name: saved.kept[name]})
-        warnings.append(f"Warning: the data of {left_out} is left out, as this app has no such service.")
+        warnings.append(as_warning(f"the data of {left_out} is left out, as this app has no such service."))
     every = [transfer for own in transfers.values() for transfer in own]
     return [*warnings, *(_compare_volumes(version, saved.version, every) if saved.version else ())]
 
@@ -189,7 +189,7 @@ def _compare_volumes(target: Version, source: Version, transfers: Collection[Tra
         if name in filled:
             yield f"The volume {name} gets what the snapshot has in {printable(filled[name])}."
         elif name not in saved:
-            yield f"Warning: the snapshot has no volume {name}, so that stays as it is."
+            yield as_warning(f"the snapshot has no volume {name}, so that stays as it is.")
     for name in saved:
         if name not in mounted and all(transfer.source.home != name for transfer in transfers):
-            yield f"Warning: this app has no volume {name}, so that is left out."
+            yield as_warning(f"this app has no volume {name}, so that is left out.")

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import msgspec
 
-from ...errors import Conflict, InputError, NotFound
+from ...errors import UP, Conflict, InputError, Message, NotFound
 from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
 from ...rules import SOURCE_PREFIX, Restore, parse_gwid, with_fields
@@ -257,9 +257,10 @@ def restore_from(
     backup = present.current.backup_options.backup
     is_own = point.reservation_id == present.id
     is_current_repository = is_own and backup is not None and backup.to == point.url
-    remarks = []
+    remarks = list[str]()
     if not is_own:
-        remarks.append("Its images and settings stay as they are. If the data needs others, deploy those with up.")
+        others = t"If the data needs others, deploy those with {UP}."
+        remarks.append(Message(t"Its images and settings stay as they are. " + others))
     change = restore_in_place(
         source.manager,
         present,

@@ -8,7 +8,7 @@ from typing import Self
 
 from ...client.status._updates import find_way_back
 from ...common.words import moment, time_left
-from ...errors import Conflict, NotFound, PermissionDenied, Unavailable
+from ...errors import Conflict, NotFound, PermissionDenied, Unavailable, as_warning
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from ...rules import Manifest, Restore, with_fields
@@ -158,7 +158,7 @@ def _find_skipped(points: Sequence[Point], chosen: Point, at: str) -> Point | No
 def _explain_choice(points: Sequence[Point], chosen: Point, at: str) -> list[str]:
     """Return why a snapshot is the default, although it is not the latest; or what is wrong with a named one."""
     if chosen.snapshot.failed_update:
-        return [f"Warning: it has what the update to revision {chosen.snapshot.failed_update} has left unfinished."]
+        return [as_warning(f"it has what the update to revision {chosen.snapshot.failed_update} has left unfinished.")]
     if not _find_skipped(points, chosen, at):
         return []
     return ["Later snapshots have what its failed update has left; --at latest takes the last of them."]
@@ -186,7 +186,7 @@ def _list_known_points(
     newest = points[-1].reservation_id
     if points[-1] in own:
         return own, []
-    return own, [f"Warning: reservation {newest} has newer data of this app; --from {newest} takes that."]
+    return own, [as_warning(f"reservation {newest} has newer data of this app; --from {newest} takes that.")]
 
 
 def _find_latest_repository(app: ReservationWithStatus, points: Sequence[Point]) -> tuple[int, str]:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from ...client.status._earlier_versions import runs_earlier_version
 from ...client.status._updates import describe_kept_shares, list_writable_shares, select_versions
 from ...common.words import moment, time_left
+from ...errors import as_warning
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
 from ...rules import options_of, parse_gwid
@@ -32,7 +33,7 @@ def iter_way_back_remarks(change: Change, now: int) -> Iterator[str]:
     status = present.reply.status
     if updated and not is_restore and (status.backup.failure or status.backup.overdue or _is_down(present.reply)):
         way_back = describe_last_snapshot(present.reply, now)
-        yield f"Warning: its backups fail, so the update may get no snapshot. {way_back}"
+        yield as_warning(f"its backups fail, so the update may get no snapshot. {way_back}")
 
 
 def _iter_updated(change: Change) -> Iterator[int]:

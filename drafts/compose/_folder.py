@@ -12,7 +12,7 @@ from pathlib import Path, PurePosixPath
 from typing import BinaryIO, Literal, NamedTuple
 
 from ...common.words import brief
-from ...errors import InputError
+from ...errors import InputError, Message
 from ...rules import File
 from ...rules.hosting._data_layout import RECORD_FOLDER
 from ...rules.reservation._files import MAX_PROJECT_FILES
@@ -219,7 +219,9 @@ class _OnDisk(Folder):
         try:
             path = (self._root / name).resolve()
             if not path.is_relative_to(self._root):
-                raise InputError(f"{brief(name)} is a link that leads out of the project's folder; copy what it needs")
+                raise InputError(
+                    Message(f"{brief(name)} is a link that leads out of the project's folder", "copy what it needs")
+                )
             yield path
         except (OSError, ValueError, RuntimeError) as error:  # also a zero byte, and links that make a loop
             reason = getattr(error, "strerror", "") or "it is not a valid path"
@@ -257,7 +259,7 @@ class _OnDisk(Folder):
         try:
             kind = self.kind(name)
             if kind == "missing":
-                return InputError(f"{brief(name)} is a link to nothing; remove it")
+                return InputError(Message(f"{brief(name)} is a link to nothing", "remove it"))
             return self.describe(name) if kind == "file" else None
         except InputError as error:
             return error

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from ...common.amounts import truth_in
 from ...common.text_files import text_of, unseen_near
 from ...common.words import brief
-from ...errors import InputError, Problem
+from ...errors import InputError, Message, Problem
 from ...schema import closest
 from ._folder import Folder
 from ._interpolation import SET_VARIABLE, Value, assignments, interpolated, raw_assignments
@@ -93,7 +93,7 @@ class Reader:
         try:
             yield
         except InputError as error:
-            self.problems += error.errors or [part.problem(error.message)]
+            self.problems += error.errors or [replace(part.problem(error.message), hints=error.hints)]
 
     @contextmanager
     def aside(self) -> Iterator[Reader]:
@@ -113,6 +113,10 @@ class Reader:
     def note(self, part: Part, message: str) -> None:
         """Record a difference from Docker."""
         self.project.notes.append(part.problem(message))
+
+    def ignore(self, part: Part, reason: str) -> None:
+        """Record that a value has no effect."""
+        self.note(part, Message(f"is ignored: {reason}", code="ignored"))
 
     def note_unset(self) -> None:
         """Record a note for each variable that is unset, unless it has a default or an error."""
@@ -149,7 +153,7 @@ class Reader:
 
     def _not_taken(self, part: Part, note: str, refusal: str) -> None:
         if part.content and note:
-            self.note(part, f"is ignored: {note}")
+            self.ignore(part, note)
         elif part.content and part.content != "false":
             self.refuse(part, refusal)
 

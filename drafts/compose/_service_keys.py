@@ -314,7 +314,7 @@ class _Settings:
         if (system := self._text(part).lower().partition("/")[0]) in ("windows", "darwin", "wasi"):
             raise part.error("nodes run Linux; use an image for it")
         if system:
-            self._reader.note(part, "is ignored: a node pulls the image for its own architecture")
+            self._reader.ignore(part, "a node pulls the image for its own architecture")
 
 
 def _test(argv: list[str]) -> list[str]:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from ...common.words import brief
-from ...errors import Problem
+from ...errors import UP, Message, Problem
 from ...rules.hosting._signed_text import Sharing
 from ..inputs._options import WrittenOptions
 from ..inputs._spec import LEAST_SIZE, Need, Spec, WorkloadSpec, describe_sealed
@@ -28,7 +28,7 @@ def read_project_spec(project: Project) -> Spec:
 def _find_unpacked(project: Project) -> Iterator[Problem]:
     for service in project.services.values():
         for target in service.uploads.keys() - service.settings.get("uploads", {}).keys():
-            message = f"{brief(service.uploads[target].written)} has to be uploaded; deploy it with up"
+            message = Message(t"{brief(service.uploads[target].written)} has to be uploaded; deploy it with {UP}")
             yield service.part.get("volumes").problem(message)
 
 

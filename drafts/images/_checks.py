@@ -9,7 +9,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ...common.platforms import list_platforms
-from ...errors import InputError, Problem, WorkloadManagerError
+from ...errors import InputError, Problem, WorkloadManagerError, as_warning
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_nodes
 from ...models.replies import FoundNode
@@ -98,7 +98,7 @@ def check_images(
     for at, answer in sorted(answers.items()):
         checked.remarks.extend(_warnings(images[at], answer, has_login=at in checked.logins))
         if failure := stored.failures.get(images[at]):
-            checked.remarks.append(f"Warning: {failure}.")
+            checked.remarks.append(as_warning(f"{failure}."))
         if reason := _architecture_mismatch(answer, nodes[at]):
             checked.problems.append(Problem(reason, f"{DATA}.containers[{at}].flist"))
     checked.remarks.extend(_login_remarks(images, checked.logins, logins.given, is_own))
@@ -209,13 +209,15 @@ def _warnings(image: str, answer: Answer, *, has_login: bool) -> Iterator[str]:
     registry = registry_of(image)
     name = image.removeprefix("docker://")
     if answer.outcome == "missing":
-        yield f"Warning: there is no image {name}. Check its name and its tag before you sign."
+        yield as_warning(f"there is no image {name}. Check its name and its tag before you sign.")
     elif answer.outcome == "denied" and has_login:
-        yield f"Warning: {registry} refuses your login for {name}. Check the name and the login before you sign."
+        yield as_warning(f"{registry} refuses your login for {name}. Check the name and the login before you sign.")
     elif answer.outcome == "denied":
         yield (
-            f"Warning: {name} does not exist, or needs a login. Check its name before you sign, "
-            f"or register with --registry-login USER@{registry}."
+            as_warning(
+                f"{name} does not exist, or needs a login. Check its name before you sign, "
+                f"or register with --registry-login USER@{registry}."
+            )
         )
 
 

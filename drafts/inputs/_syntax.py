@@ -190,7 +190,10 @@ class _YamlText:
             if key.id != "scalar":
                 raise self._refused("a name is expected here, not a list or a mapping", key)
             if key.value in fields:
-                raise self._refused(f"{key.value} is given twice", key)
+                merge = "; put all its keys into one, as in {open: […], join: […]}"
+                raise self._refused(
+                    f"{key.value} is given twice{merge if key.value == 'x-workloadmanager' else ''}", key
+                )
             if key.tag != _MERGE:
                 fields[key.value] = self._at(f"{path}.{key.value}" if path else key.value, key, value)
         return {**merged, **fields}

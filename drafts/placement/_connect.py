@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, count
 from typing import Any
 
-from ...errors import InputError
+from ...errors import InputError, as_warning
 from ...models.documents import NodeEntry
 from ...models.manager import Manager
 from ...rules import OPEN
@@ -116,6 +116,8 @@ def _remarks_on(manager: Manager, nodes: Sequence[NodeEntry], network: Network, 
         yield "Your own computer is not in the network: none of its nodes has a public address."
     if network.private_endpoint:
         yield (
-            f"Warning: your computer connects to the network at {network.private_endpoint}, a private address, so only "
-            "from the node's own LAN. From elsewhere, its farmer has to forward the port and set a public address."
+            as_warning(
+                f"your computer connects to the network at {network.private_endpoint}, a private address, so only "
+                "from the node's own LAN. From elsewhere, its farmer has to forward the port and set a public address."
+            )
         )

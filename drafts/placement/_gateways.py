@@ -6,7 +6,7 @@ from decimal import Decimal
 from functools import cache, cached_property, partial
 from typing import NamedTuple
 
-from ...errors import InputError, NotFound, WorkloadManagerError, printable
+from ...errors import InputError, Message, NotFound, WorkloadManagerError, as_warning, printable
 from ...models.documents import NodeEntry
 from ...models.manager import Manager
 from ...models.replies import FoundNode
@@ -109,17 +109,19 @@ class Gateways:
         hidden = [each for each in self._members if each not in self.used and is_behind_nat(self._entry(each))]
         who = f"{', '.join(map(self.name_of, hidden))} {'has' if len(hidden) == 1 else 'have'} no public address"
         if hidden and self.used:
-            yield f"{who}, so the network is reached through the gateway {self.name_of(self.used[0])}."
+            gateway_name = self.name_of(self.used[0])
+            yield Message(f"{who}, so the network is reached through the gateway {gateway_name}.", code="route")
         elif len(hidden) == len(self._members):
-            yield f"Warning: {who}, and no other node connects it: nobody can reach it from the internet."
+            yield as_warning(f"{who}, and no other node connects it: nobody can reach it from the internet.")
             for gateway in () if self._is_off else self._ranked([*self._all.values()]):
                 if not gateway.online:
                     yield f"The gateway {self.name_of(gateway.node_id)} is offline, so it is not used."
         for node_id in (each for each in self.used if each not in self._members):
             if self._is_foreign(self._all[node_id]):
-                yield f"The gateway {self.name_of(node_id)} has another farmer, who has to accept the reservation, too."
+                farmer = "another farmer, who has to accept the reservation, too"
+                yield Message(f"The gateway {self.name_of(node_id)} has {farmer}.", code="route")
             if not self._all[node_id].online:
-                yield f"Warning: the gateway {self.name_of(node_id)} is offline. Ask its farmer before you sign."
+                yield as_warning(f"the gateway {self.name_of(node_id)} is offline. Ask its farmer before you sign.")
 
     def _use(self, node: FoundNode) -> str:
         if node.node_id not in self.used:

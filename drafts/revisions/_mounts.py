@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from ...errors import InputError, printable
+from ...errors import UP, InputError, Message, printable
 from ...models.manager import Manager
 from ...rules import Resources, WorkloadOptions, find_mountpoint, format_gwid, list_folders_without_volume, report_of
 from ...rules.hosting._data_copies import list_copies
@@ -31,7 +31,7 @@ def move_mounts(container: ContainerEntry, moves: Mapping[str, str]) -> None:
     for path in container.options.get("filled", ()):
         if moves.get(path, path) != path:
             message = f"the volume at {printable(path)} gets your files, which are signed with their paths"
-            raise InputError(f"{message}; change that mount in the Compose file, and run up")
+            raise InputError(Message(message, t"change that mount in the Compose file, and run {UP}"))
     for mount in container.fields["volumes"]:
         mount["mountpoint"] = moves.get(mount["mountpoint"], mount["mountpoint"])
     if read_only := container.options.get("read_only"):

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Iterator
 
+from ...errors import as_warning
 from ...rules.hosting._registries import program_of
 from ...rules.reservation._formats import format_gwid
 from ._data_plan import Revising
@@ -34,7 +35,9 @@ def warn_of_passwords(revising: Revising, name_workload: Callable[[str], str] = 
             changed = [name for name in variables if before.get(name) and after.get(name, "") not in ("", before[name])]
             if changed and program.search(program_of(old.flist)):
                 yield (
-                    f"Warning: {container.name} reads {' and '.join(changed)} only while its database is empty, so a "
-                    f"new password locks its clients out. Change it in the database, too: with {way}, through "
-                    f"workloadmanager exec {name_workload(format_gwid(revising.reservation.id, old.workload_id))}."
+                    as_warning(
+                        f"{container.name} reads {' and '.join(changed)} only while its database is empty, so a "
+                        f"new password locks its clients out. Change it in the database, too: with {way}, through "
+                        f"workloadmanager exec {name_workload(format_gwid(revising.reservation.id, old.workload_id))}."
+                    )
                 )

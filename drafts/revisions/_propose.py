@@ -9,11 +9,12 @@ from warnings import warn
 
 import msgspec
 
-from ...errors import Conflict, InputError, Problem, printable
+from ...errors import Conflict, Hint, InputError, Message, Problem, as_warning, printable
 from ...models.manager import Manager
 from ...models.replies import Revision
 from ...rules import SiteStatus, format_gwid
 from ...rules.hosting._uploads import CODE_VOLUME, is_uploaded
+from ...rules.reservation._reports import report_of
 from ...schema import near_miss
 from ...signing import sign
 from ..backups._container import follow_app
@@ -27,8 +28,8 @@ from ._entries import VolumeEntry, list_revisable_ids
 from ._sharing import check_folders, describe_sharing, refuse_start_without_folders
 
 DELETE_DATA = "--delete-data"
-NOT_OWN = (
-    "Warning: the text that the server has of this reservation is not signed with this key. Unless you replaced your "
+NOT_OWN = as_warning(
+    "the text that the server has of this reservation is not signed with this key. Unless you replaced your "
     "key, check what stays of it before you sign: workloadmanager reservation get {}"
 )
 
@@ -137,7 +138,7 @@ def propose(
         unused = [volume for volume in unused if volume.name != CODE_VOLUME]
     remarks = [_describe_unused(present, volume) for volume in unused]
     if successor_id := present.reply.status.replaced_by:
-        remarks.append(f"Warning: reservation {successor_id} has replaced this one, and does not get this change.")
+        remarks.append(as_warning(f"reservation {successor_id} has replaced this one, and does not get this change."))
     if not present.is_own:
         remarks.append(NOT_OWN.format(present.id))
     try:
@@ -171,14 +172,14 @@ def _find_omitted_volumes(present: RevisionBase, data: DataFields) -> dict[int, 
 
 
 def _describe_unused(present: RevisionBase, volume: VolumeEntry) -> str:
-    reserved = "" if volume.id in present.pooled_ids else f", and its {volume.fields['size']} GiB stay reserved,"
-    remark = f"Volume {label_of(present, volume.id)} is not used any more. It stays with its data{reserved}"
-    if _has_mounted_file(present, volume):  # which never moves, and which the customer may yet want to bring along
-        return f"{remark.removesuffix(',')}."
-    remark += f" until you give {DELETE_DATA}"
-    if volume.name:
-        return f"{remark} {volume.name}."
-    return f"{remark} {format_gwid(present.id, volume.id)}; to use it, give a volume workload_id: {volume.id}."
+    label = label_of(present, volume.id)
+    name = Hint(f"Volume {label}", f"Volume {volume.name.removesuffix('.volume') or label}")
+    reserved = "" if volume.id in present.pooled_ids else f", and its {volume.fields['size']} GiB stay reserved"
+    deletion = ""
+    if not _has_mounted_file(present, volume):  # that never moves, and the customer may yet want to bring it along
+        unnamed = f"{format_gwid(present.id, volume.id)}; to use it, give a volume workload_id: {volume.id}"
+        deletion = f"{reserved and ','} until you give {DELETE_DATA} {volume.name or unnamed}"
+    return Message(t"{name} is not used any more. It stays with its data{reserved}{Hint(deletion, '')}.")
 
 
 def _has_mounted_file(present: RevisionBase, volume: VolumeEntry) -> bool:
@@ -257,8 +258,8 @@ def _dry_run(manager: Manager, present: RevisionBase, text: SignedFields, remark
         dry_run = manager.reservation_change(reservation_id=present.id, json=json_of(text), dry_run=True)
     except InputError as error:
         refusal = InputError.of(_reword(present, problem) for problem in error.problems)
-        flags = " ".join(f"{DELETE_DATA} {name}" for name in _list_refused_removals(present, error.problems))
-        if flags:
+        flags = " ".join(f"{DELETE_DATA} {name}" for name in _list_refused_removals(present, new, text))
+        if flags and any(problem.path == DELETE_DATA for problem in refusal.problems):
             refusal.add_note(f"Put that folder on a volume first. To delete its data for good, give {flags}")
         raise refusal from error
     remarks = [*remarks, *describe_sharing(present.current, new)]
@@ -273,12 +274,12 @@ def _dry_run(manager: Manager, present: RevisionBase, text: SignedFields, remark
     return Change(present, json_of(text), dry_run, remarks)
 
 
-def _list_refused_removals(present: RevisionBase, problems: Iterable[Problem]) -> Iterator[str]:
+def _list_refused_removals(present: RevisionBase, new: Version, text: SignedFields) -> Iterator[str]:
     """Yield the names of the containers that the server does not remove, as their data would go with them."""
-    messages = " ".join(problem.message for problem in problems if problem.path == "json.delete_data")
+    with_data = {result.workload_id for result in present.reply.reservation.results if report_of(result).own_data}
     for number, container in present.current.containers.items():
         gwid = format_gwid(present.id, number)
-        if f"container {gwid}," in messages:
+        if gwid in with_data and number not in new.containers and number not in text.get("delete_data", ()):
             yield container.name or gwid
 
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from shlex import quote
 
-from ...errors import Conflict, InputError, PermissionDenied, printable
+from ...errors import Conflict, Hint, InputError, Message, PermissionDenied, as_warning, printable
 from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
 from ...models.replies import FoundNode
@@ -49,7 +49,7 @@ def describe_sharing(old: Version, new: Version) -> Iterator[str]:
         for name, folders in old.sharing.missing_folders.items():
             for target, folder in folders.items():
                 if name in mounted and target not in mounted[name]:
-                    yield printable(f"Warning: {name} does without {folder}, which it had at {target}.")
+                    yield as_warning(f"{name} does without {folder}, which it had at {target}.")
 
 
 def index_services(version: Version) -> dict[str, ContainerEntry]:
@@ -79,7 +79,7 @@ def check_folders(manager: Manager, tid: int, new: Version, old: Version | None 
             if problem:
                 if not (is_stopped or is_known):
                     raise InputError(problem, path=SHARE)
-                warnings.append(f"Warning: {service.name or service.id} cannot start, as {problem}.")
+                warnings.append(as_warning(t"{service.name or service.id} cannot start, as {problem}."))
     return list(dict.fromkeys(warnings))
 
 
@@ -112,6 +112,6 @@ def _explain_unshared(folder: str, shares: Sequence[str] | None) -> str:
     if shares is None or is_shared(folder, shares):
         return ""
     others = f", only {', '.join(shares)}" if shares else ""
-    return printable(
-        f"its server does not share {folder}{others}; there, give that to setup or node join, with {SHARE}"
-    )
+    way = f"setup or node join, with {SHARE}"
+    there = Hint(f"there, give that to {way}", f"in a terminal there, give that to workloadmanager {way}")
+    return Message(f"its server does not share {folder}{others}", t"{there}")

@@ -19,7 +19,7 @@ _NOTHING_KNOWN = KnownEntries()
 
 def rules_for(context: Context, node_ids: Collection[str]) -> KnownEntries:
     """Return what `find_acceptance` needs to know about nodes; nothing if their farms have no rules."""
-    return context.parties((), node_ids) if context.accept_rules_of(node_ids) else _NOTHING_KNOWN
+    return context.parties((), node_ids) if context.nodes.accept_rules_of(node_ids) else _NOTHING_KNOWN
 
 
 def find_waiting_ids(context: Context, reader: Reader, farmer: int, customer: int, now: int) -> list[int]:

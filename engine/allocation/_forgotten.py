@@ -98,9 +98,9 @@ def verify_reported_text(
 ) -> Verification | None:
     """Verify the text of a revision with the present and earlier keys of its customer; None if none has signed it."""
     tid = entry.customer_tid
-    if not text or tid not in context.keys_of([tid]):
+    if not text or tid not in context.users.keys_of([tid]):
         return None
-    changes = getattr(context.phonebook, "key_changes", lambda _: ())(tid)  # a host's own phonebook may lack them
+    changes = context.users.key_changes(tid)
     for key in (context.key_of(tid), *(bytes.fromhex(change.old_key) for change in changes)):
         if verification := verify_text(key, signature, text, entry.reservation_id, tid, number):
             return verification

@@ -166,7 +166,7 @@ def explain_needs(context: Context, case: Case) -> str:
 
 def has_sold(context: Context, case: Case, farmer: int) -> bool:
     """Return whether one of a farmer's nodes in a reservation has another farmer now, whose rules do not apply."""
-    return any(owner != farmer for owner in context.farmers_of(case.nodes_of(farmer)).values())
+    return any(owner != farmer for owner in context.nodes.farmers_of(case.nodes_of(farmer)).values())
 
 
 def foresee_acceptance(

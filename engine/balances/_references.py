@@ -39,7 +39,6 @@ def needs_seed(reader: Reader) -> bool:
 def reference_of_customer(context: Context, tid: int) -> str:
     """Return the reference of a user. Raise `NotFound` if there is none."""
     key = context.key_of(tid, path="customer_tid").hex()
-    if find_first_key := getattr(context.phonebook, "find_first_key", None):
-        key = find_first_key(tid) or key
+    key = context.users.find_first_key(tid) or key
     digest = hashlib.sha256(f"{read_seed(context)} {tid} {key}".encode()).digest()
     return make_reference(tid, int.from_bytes(digest))

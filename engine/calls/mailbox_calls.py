@@ -68,7 +68,10 @@ class ToolsAsk(CallActor):
             raise PermissionDenied(f"is not from the current key of the customer of {granted.gwid}", path="signature")
         now = context.clock()
         check_grant_time(granted, now)
-        if LIVE_FEATURE not in context.availability_of([granted.node_id]).get(granted.node_id, AVAILABLE).features:
+        if (
+            LIVE_FEATURE
+            not in context.nodes.availability_of([granted.node_id]).get(granted.node_id, AVAILABLE).features
+        ):
             raise Conflict(f"the node of {granted.gwid} sends no logs through the server; its farmer has to upgrade it")
 
         def add_question(transaction: Transaction) -> bytes:

@@ -50,7 +50,7 @@ class RecoveryReport(CallActor):
         context = self._context
         node_id = acting_node(self._caller, node_id)
         context.directory.get_node(node_id)
-        if context.availability_of([node_id]).get(node_id, rules.AVAILABLE).waits:
+        if context.nodes.availability_of([node_id]).get(node_id, rules.AVAILABLE).waits:
             raise PermissionDenied("this node waits for the approval of its farmer", path="node_id")
         if len(reservations) > _MAX_RESERVATIONS or any(entry.reservation_id < 1 for entry in reservations):
             raise InputError(f"must be at most {_MAX_RESERVATIONS}, with ids of 1 or more", path="reservations")

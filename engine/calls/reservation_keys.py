@@ -42,7 +42,7 @@ class ReservationKeys(CallActor):
         if not (sees_queues(caller) or is_its_node or (caller.role is Role.user and caller.tid == tid)):
             message = f"only the customer and the nodes of reservation {reservation_id} can read its keys"
             raise PermissionDenied(f"{message}; you are {caller}", next_step="login ADDRESS --user NAME --key KEY")
-        changes = getattr(context.phonebook, "key_changes", lambda _: ())(tid)  # a host's own phonebook may lack them
+        changes = context.users.key_changes(tid)
         return self._output.type(
             name=context.name_of(tid),
             keys=[*(change.old_key for change in changes), context.key_of(tid, path="reservation_id").hex()],

@@ -8,7 +8,7 @@ from itertools import islice
 
 from ...errors import NotFound
 from ...rules import NextAction
-from ...rules.status._node_warnings import NODE_WARNINGS
+from ...rules.lifecycle._task_kinds import NODE_WARNINGS
 from ..runtime._access import Access, sees_queues
 from ..runtime._call import CallActor
 from ..runtime._context import Context

@@ -63,7 +63,7 @@ class SignSuspend(_SuspendingCall):
         if not reason:
             raise InputError("is empty; tell the customer why her app is stopped", path="reason")
         cause = self._by(tid or self._caller)
-        event = Suspended(tid or 0, number, reason, cause.now, self._context.availability_of(record.node_ids))
+        event = Suspended(tid or 0, number, reason, cause.now, self._context.nodes.availability_of(record.node_ids))
         return self._change(reservation_id, event, cause, self._state)
 
 

@@ -54,8 +54,8 @@ def is_admitted(context: Context, node_id: str) -> bool:
 
 def find_approved(context: Context, node_ids: Collection[str]) -> set[str]:
     """Return those of some nodes that are in a farm, and do not wait for its farmer. May block."""
-    listed = context.farmers_of(node_ids)
-    availability = context.availability_of(listed)
+    listed = context.nodes.farmers_of(node_ids)
+    availability = context.nodes.availability_of(listed)
     return {node_id for node_id in listed if not availability.get(node_id, AVAILABLE).waits}
 
 

@@ -1,20 +1,20 @@
 """The context of all calls: the store, the models, the phonebook, the directory and the clock."""
 
 import re
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, Protocol, cast
+from typing import Any
 
 from msgspec.structs import replace
 
 from ...bcdb import Store, Timekeeper
 from ...errors import NotFound, WorkloadManagerError
-from ...models.documents import Farm, Node, User
-from ...rules import AcceptRule, Availability, Hardware, KnownEntries, Settings, Tariff, node_key
+from ...rules import KnownEntries, Settings, node_key
 from ...schema import Registry
 from ._access import OWN_NAMESPACE
 from ._documents import Documents
+from ._lookups import Directory, NodeLookup, Phonebook, UserLookup, find_each
 from ._metrics import Feed, Meters
 from ._past_payments import PastPayments
 from ._tasks import Tasks
@@ -23,46 +23,6 @@ NAMED = frozenset({"node_id", "farm_id", "tid", "customer_tid"})
 """The arguments that hold the id of a user, a farm or a node."""
 
 _NUMBER = re.compile(r"-?[0-9]{1,18}")
-
-
-class Phonebook(Protocol):
-    """Threebots by their ids."""
-
-    def get(self, tid: int, /) -> User:
-        """Return the user with a threebot id; raise `NotFound` if nobody has it."""
-
-
-class ManyUsers(Phonebook, Protocol):
-    """A phonebook that can look up many users at once. Others are asked for each user."""
-
-    def keys_of(self, tids: Iterable[int], /) -> Mapping[int, str]:
-        """Return the public keys of the users that exist, as 64 hex digits, by threebot id."""
-
-
-class Directory(Protocol):
-    """Nodes and farms by their ids."""
-
-    def get_node(self, node_id: str, /) -> Node:
-        """Return the node with an id; raise `NotFound` if there is none."""
-
-    def get_farm(self, farm_id: int, /) -> Farm:
-        """Return the farm with an id; raise `NotFound` if there is none."""
-
-
-class ManyNodes(Directory, Protocol):
-    """A directory that can look up many nodes at once. Others are asked for each node."""
-
-    def farmers_of(self, node_ids: Iterable[str], /) -> Mapping[str, int]:
-        """Return the threebot ids of the farmers of the nodes that exist, by node id."""
-
-    def hardware_of(self, node_ids: Iterable[str], /) -> Mapping[str, Hardware]:
-        """Return the capacity of the nodes by node id, if known."""
-
-    def availability_of(self, node_ids: Iterable[str], /) -> Mapping[str, Availability]:
-        """Return what the nodes accept, by node id. Nodes that accept everything can be absent."""
-
-    def tariffs_of(self, node_ids: Iterable[str], /) -> Mapping[str, Tariff]:
-        """Return the prices of the nodes' farms, by node id. Free nodes are absent."""
 
 
 @dataclass(slots=True)
@@ -79,11 +39,15 @@ class Context:
     meters: Meters = field(default_factory=Meters)
     feed: Feed = field(default_factory=Feed)  # the host connects it to the store
     services: Mapping[str, str] = field(default_factory=dict, repr=False)  # URLs that send notifications, by name
+    users: UserLookup = field(init=False, repr=False)
+    nodes: NodeLookup = field(init=False, repr=False)
     documents: Documents = field(init=False)
     tasks: Tasks = field(init=False, repr=False)
     past_payments: PastPayments = field(init=False, repr=False, default_factory=PastPayments)
 
     def __post_init__(self) -> None:
+        self.users = UserLookup(self.phonebook)
+        self.nodes = NodeLookup(self.directory)
         self.documents = Documents(self.registry)
         self.tasks = Tasks(self.documents)
 
@@ -101,7 +65,7 @@ class Context:
 
     def key_of(self, tid: int, *, path: str = "tid") -> bytes:
         """Return the public key of a threebot. Raise `NotFound` with the given path if there is none."""
-        key = self.keys_of((tid,)).get(tid)
+        key = self.users.keys_of((tid,)).get(tid)
         if key is None:
             message = f"there is no user with threebot id {tid} in the phonebook"
             raise NotFound(message, path=path, next_step="user list")
@@ -114,63 +78,20 @@ class Context:
         except NotFound:
             return f"threebot {tid}"
 
-    def keys_of(self, tids: Iterable[int]) -> Mapping[int, str]:
-        """Return the public keys of the users that exist, as hex text, by threebot id."""
-        if hasattr(self.phonebook, "keys_of"):
-            return cast("ManyUsers", self.phonebook).keys_of(tids)
-        return {tid: user.pubkey for tid, user in _found(self.phonebook.get, tids).items()}
-
     def node_key_of(self, node_id: str) -> bytes | None:
         """Return the public key of a node, from its id or the directory; None if neither has it."""
         if (key := node_key(node_id)) is not None:
             return key
-        nodes = _found(self.directory.get_node, (node_id,))
+        nodes = find_each(self.directory.get_node, (node_id,))
         return _key_bytes(nodes[node_id].public_key_hex) or None if nodes else None
 
     def farmer_of(self, node_id: str) -> int | None:
         """Return the threebot id of a node's farmer; None if the directory does not know it."""
-        return self.farmers_of((node_id,)).get(node_id)
-
-    def farmers_of(self, node_ids: Collection[str]) -> Mapping[str, int]:
-        """Return the threebot ids of the farmers of the nodes that exist, by node id."""
-        if hasattr(self.directory, "farmers_of"):
-            return cast("ManyNodes", self.directory).farmers_of(node_ids)
-        nodes = _found(self.directory.get_node, node_ids)
-        farms = _found(self.directory.get_farm, {node.farm_id for node in nodes.values()})
-        return {node_id: farms[node.farm_id].threebot_id for node_id, node in nodes.items() if node.farm_id in farms}
-
-    def hardware_of(self, node_ids: Collection[str]) -> Mapping[str, Hardware]:
-        """Return the capacity of nodes by node id, if the directory knows it."""
-        return self._optional("hardware_of", node_ids)
-
-    def availability_of(self, node_ids: Collection[str]) -> Mapping[str, Availability]:
-        """Return what nodes accept, by node id. Those that accept everything can be absent."""
-        return self._optional("availability_of", node_ids)
-
-    def names_of(self, node_ids: Collection[str]) -> Mapping[str, str]:
-        """Return the names of nodes by node id, if the directory knows them."""
-        return self._optional("names_of", node_ids)
-
-    def accept_rules_of(self, node_ids: Collection[str]) -> Mapping[str, AcceptRule]:
-        """Return the accept rules of the nodes' farms, by node id, if the directory has them."""
-        return self._optional("accept_rules_of", node_ids)
-
-    def last_polls(self, node_ids: Collection[str]) -> Mapping[str, int]:
-        """Return when nodes last polled, by node id, if the directory knows it."""
-        return self._optional("last_polls", node_ids)
-
-    def last_seen(self, node_ids: Collection[str]) -> Mapping[str, int]:
-        """Return when nodes last polled or reported, by node id, if the directory knows it."""
-        return self._optional("last_seen" if hasattr(self.directory, "last_seen") else "last_polls", node_ids)
+        return self.nodes.farmers_of((node_id,)).get(node_id)
 
     def farm_of(self, node_id: str) -> int:
         """Return the id of a node's farm; 0 if the directory does not know the node."""
-        if hasattr(self.directory, "farms_of"):
-            return int(self.directory.farms_of([node_id]).get(node_id, 0))
-        try:
-            return self.directory.get_node(node_id).farm_id
-        except NotFound:
-            return 0
+        return self.nodes.farms_of([node_id]).get(node_id, 0)
 
     def account_of(self, farm_id: int, farmer_tid: int) -> str | None:
         """Return where a farm is paid now; None if it is gone, or belongs to another farmer."""
@@ -178,29 +99,15 @@ class Context:
             farm: Any = self.directory.get_farm(farm_id)
         except NotFound:
             return None
-        if farm.threebot_id != farmer_tid or not hasattr(farm, "wallet_addresses"):
-            return None
-        return str(next(iter(farm.wallet_addresses), ""))
-
-    def _optional(self, method: str, node_ids: Collection[str]) -> Mapping[str, Any]:
-        """Return what an optional method of the directory returns, or nothing for a directory without it."""
-        return getattr(self.directory, method, lambda _: {})(node_ids)
+        accounts = getattr(farm, "wallet_addresses", None)  # the farms of a host's own directory need none
+        return None if farm.threebot_id != farmer_tid or accounts is None else str(next(iter(accounts), ""))
 
     def parties(self, tids: Collection[int], node_ids: Collection[str]) -> KnownEntries:
         """Return the entries of users and nodes, with one query if phonebook and directory are in the store."""
-        known: KnownEntries
-        if hasattr(self.directory, "known_entries"):
-            known, documents = self.directory.known_entries(node_ids, tids)
-        else:
-            documents = None
-            known = KnownEntries(
-                farmers=self.farmers_of(node_ids),
-                hardware=self.hardware_of(node_ids),
-                availability=self.availability_of(node_ids),
-                tariffs=self._optional("tariffs_of", node_ids),
-            )
-        among = getattr(self.phonebook, "keys_among", None)
-        keys = among(documents) if documents and among else self.keys_of(tids)
+        known, stored = self.nodes.known_entries(node_ids, tids)
+        keys = self.users.keys_among(stored) if stored else None
+        if keys is None:
+            keys = self.users.keys_of(tids)
         return replace(known, keys={tid: _key_bytes(key) for tid, key in keys.items()})
 
 
@@ -211,19 +118,15 @@ def id_of(context: Context, argument: str, given: Any) -> object:  # noqa: ANN40
         InputError: several node ids begin with it.
         NotFound: there is no such user, farm or node.
     """
-    phonebook: Any = context.phonebook
-    directory: Any = context.directory
     try:
         if argument == "farm_id":
-            return _number_of(given, directory.get_farm, getattr(directory, "find_farm", None))
+            return _number_of(given, context.directory.get_farm, context.nodes.find_farm)
         if argument != "node_id":
-            return _number_of(given, phonebook.get, getattr(phonebook, "find", None))
-        if hasattr(directory, "find_node"):
-            return directory.find_node(given, declared=context.settings.unknown_nodes == "declared")
+            return _number_of(given, context.phonebook.get, context.users.find)
+        return context.nodes.find_node(given, declared=context.settings.unknown_nodes == "declared")
     except WorkloadManagerError as error:
         error.path = argument
         raise
-    return given
 
 
 def _number_of(given: object, get: Callable[[int], Any], find: Callable[[str], Any] | None) -> object:
@@ -247,11 +150,3 @@ def _key_bytes(text: str) -> bytes:
         return bytes.fromhex(text)
     except ValueError:
         return b""
-
-
-def _found[K, T](get: Callable[[K], T], keys: Iterable[K]) -> dict[K, T]:
-    entries = {}
-    for key in keys:
-        with suppress(NotFound):
-            entries[key] = get(key)
-    return entries

@@ -41,7 +41,7 @@ def reuse_credit(context: Context, transaction: Transaction, case: Case, cause: 
     lenders = list_lenders(case)
     if not lenders:
         return case
-    farm_rules = context.accept_rules_of({placement.node_id for placement in case.placements})
+    farm_rules = context.nodes.accept_rules_of({placement.node_id for placement in case.placements})
     if not any(rule.credit for rule in farm_rules.values()):
         return case
     for farmer in lenders:

@@ -173,7 +173,7 @@ def prepare_adoption(context: Context, reports: Mapping[str, Forgotten], latest:
     if not latest.json:
         raise Conflict(f"its nodes have not sent the text of reservation {latest.reservation_id}; wait a minute")
     tid = latest.customer_tid
-    if tid not in context.keys_of([tid]):
+    if tid not in context.users.keys_of([tid]):
         message = f"the customer of reservation {latest.reservation_id} joined after the backup; add her again"
         raise Conflict(message, next_step=f"user add NAME --tid {tid} --public-key {_format_key(latest)}")
     _verify(context, latest, latest.revision, latest.json, latest.signature)

@@ -20,7 +20,7 @@ def offline_nodes(context: Context, node_ids: Collection[str]) -> dict[str, int]
     now = context.clock()
     polled = context.meters.polls.times
     suspects = [node_id for node_id in node_ids if not is_online(polled.get(node_id, 0), now)]
-    stored = context.last_seen(suspects) if suspects else {}
+    stored = context.nodes.last_seen(suspects) if suspects else {}
     seen = {node_id: max(time, polled.get(node_id, 0)) for node_id, time in stored.items()}
     return {node_id: time for node_id, time in seen.items() if not is_online(time, now)}
 
@@ -49,8 +49,7 @@ def mark_node_found(context: Context, node_id: str, call: str, *, is_proved: boo
                 return
             _apply_to_reservations(context, NodeFound(node_id), call, node_id)
             context.store.write(lambda transaction: transaction.delete_document(LOST, node_id))
-        if note_poll := getattr(context.directory, "note_poll", None):
-            note_poll(node_id)
+        context.nodes.note_poll(node_id)
 
 
 def _apply_to_reservations(context: Context, event: NodeLost | NodeFound, call: str, who: str) -> None:

@@ -79,7 +79,7 @@ class NodeTasks:
         with context.store.read() as reader:
             lost = reader.get_documents(LOST, offline)
             running = {node_id: _find_running(reader, node_id) for node_id in sorted(offline) if node_id not in lost}
-        farmers = context.farmers_of({*unapproved, *running})
+        farmers = context.nodes.farmers_of({*unapproved, *running})
         for node_id in unapproved:
             if node_id in farmers:
                 found[farmers[node_id]].append(NodeTask(node_id, APPROVE))
@@ -96,7 +96,7 @@ class NodeTasks:
         warned = {node_id for node_id, node in nodes.items() if (node.warnings or node.is_cloned) and not node.waits}
         if not warned:
             return
-        for node_id, tid in sorted(self._context.farmers_of(warned).items()):
+        for node_id, tid in sorted(self._context.nodes.farmers_of(warned).items()):
             for does in list_warnings(nodes[node_id]):
                 yield tid, NodeTask(node_id, does)
 

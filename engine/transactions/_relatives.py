@@ -63,7 +63,7 @@ def read_site_statuses(context: Context, case: Case, statuses: Sequence[Workload
     """Return the status of each name, given that of the workloads."""
     if not case.terms.sites:
         return []
-    sites = site_statuses(case, statuses, context.availability_of({site.node_id for site in case.terms.sites}))
+    sites = site_statuses(case, statuses, context.nodes.availability_of({site.node_id for site in case.terms.sites}))
     if case.state is not NextAction.deploy:
         return sites
     takers = dict(_iter_takers(context, case))

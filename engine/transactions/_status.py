@@ -52,15 +52,15 @@ def _list_warnings(
     reservation = case.reservation
     interactive = {each.node_id for each in reservation.data_reservation.containers if each.interactive}
     node_ids = interactive | list_pool_nodes(case)
-    nodes = context.availability_of(node_ids) if node_ids else {}
+    nodes = context.nodes.availability_of(node_ids) if node_ids else {}
     with context.store.read() as reader:
         others = _related(context, reader, case)
-    names = context.names_of(offline) if offline else {}
+    names = context.nodes.names_of(offline) if offline else {}
     offline = {wording.node(node_id, names.get(node_id, "")): seen for node_id, seen in offline.items()}
     now = context.deadline_time() if case.terms.backups or case.terms.is_private else 0
     warnings = rules.warnings_of(case, others, nodes=nodes, offline=offline, wording=wording, now=now)
     is_long = until and until > context.deadline_time() + MAX_WHILE_PAUSED
-    if is_long and any(offer.paused for offer in context.availability_of(_running_nodes(case)).values()):
+    if is_long and any(offer.paused for offer in context.nodes.availability_of(_running_nodes(case)).values()):
         warnings = [*warnings, f"its {wording.noun('node')} is paused, so this extension needs its farmer"]
     return [*warnings, *warn_of_ends(case, read_relatives(context, case), wording, until, now)]
 

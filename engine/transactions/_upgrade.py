@@ -96,13 +96,12 @@ def _store(
     update_ledger(transaction, case)
     if case.is_over and rules.refunds_of(case):
         transaction.put_document(REFUNDS, number, b"")
-    if note_former_node := getattr(context.directory, "note_former_node", None):
-        for farm_id, node_id in former:
-            note_former_node(transaction, farm_id, node_id)
+    for farm_id, node_id in former:
+        context.nodes.note_former_node(transaction, farm_id, node_id)
 
 
 def _owners(context: Context, case: Case, nodes: set[str]) -> dict[str, int]:
     """Return the farmer of each node. One that was sold counts for a farmer of the reservation who has no other."""
-    known = {node_id: tid for node_id, tid in context.farmers_of(nodes).items() if tid in case.farmers}
+    known = {node_id: tid for node_id, tid in context.nodes.farmers_of(nodes).items() if tid in case.farmers}
     others = [tid for tid in case.farmers if tid not in known.values()] or case.farmers
     return {node_id: known.get(node_id, others[0]) for node_id in nodes}

@@ -31,7 +31,7 @@ from ..uploads._loading import Uploads
 from ._pull_backoff import PullBackoff
 from ._pull_meter import UNPACKING, PullMeter
 from ._pull_overlap import UNKNOWN_LAYER, Disturbed, RunningPulls
-from ._registries import NO_SPACE, PULL_TIMEOUT, NotServed, Pulled, Registries, full_name, is_out_of_space, split_name
+from ._registries import PULL_TIMEOUT, NotServed, OutOfSpace, Pulled, Registries, full_name, is_out_of_space, split_name
 
 logger = logging.getLogger(__name__)
 
@@ -221,7 +221,7 @@ class Images:
         def watch() -> None:
             task.raise_if_cancelled()
             if self._storage.free_share() < min(_MIN_FREE_SHARE, free_before * 0.9):
-                raise RuntimeError(NO_SPACE)
+                raise OutOfSpace
             if message := meter.take_report(time.monotonic(), len(self._pulls)):
                 task.set("pending", message)
 
@@ -261,7 +261,7 @@ class Images:
                 return run("podman", *pull, timeout=PULL_TIMEOUT, env=env, watch=watch).split()[-1]
         except RuntimeError as error:
             if is_out_of_space(error):
-                raise RuntimeError(NO_SPACE) from error
+                raise OutOfSpace from error
             raise
 
     def _pin(self, workload: LocalWorkload, record: Record, pulled: Pulled, name: str) -> Image | None:

@@ -53,7 +53,6 @@ _CAUSES = {
         "the registry has no such image, or it is private and needs the right registry_login"
     ),
     (_NO_PLATFORM,): "it is not made for the processor of this node",
-    (_DISK_FULL,): NO_SPACE,
     ("registry 50", "http status: 50", "statuscode: 50"): "the registry is out of order; the node goes on trying",
     ("no such host",): "the name of its registry does not exist",
 }
@@ -66,9 +65,16 @@ class NotServed(RuntimeError):
     """A registry did not serve an image. Nothing was downloaded, so another attempt costs nothing."""
 
 
+class OutOfSpace(RuntimeError):
+    """The node's storage for images has no room for a pull."""
+
+    def __init__(self) -> None:
+        super().__init__(NO_SPACE)
+
+
 def is_out_of_space(error: RuntimeError) -> bool:
     """Whether a pull was aborted for lack of space, by the node or by podman."""
-    return str(error) == NO_SPACE or _DISK_FULL in str(error).lower()
+    return isinstance(error, OutOfSpace) or _DISK_FULL in str(error).lower()
 
 
 def full_name(image: str) -> str:
@@ -162,6 +168,8 @@ class Registries:
 
     def _reword(self, error: RuntimeError, registry: str, lan: Lan) -> RuntimeError:
         """Return the error of a failed pull for its customer."""
+        if is_out_of_space(error):
+            return OutOfSpace()
         text = str(error).lower()
         host, _ = _split(registry)
         is_refused = "connection refused" in text and any(map(lan.has, resolve(host)))

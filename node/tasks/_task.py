@@ -158,6 +158,8 @@ class Task:
                 self._pid = pid
             if stop_signal is not None:
                 self._stop_signal = stop_signal
+            if event is TaskEvent.FINISH:
+                os.close(self._wakeup)
             self._past_phases.add(phase)
             self._phase = phase
             self._changed.notify_all()
@@ -246,7 +248,6 @@ class Task:
                 self._status = outcome
                 self.advance(TaskEvent.FINISH)
                 self._news.set()
-                os.close(self._wakeup)
 
     def repeat_while_podman_hangs[T](self, step: Callable[[], T]) -> T:
         """Return the result of a step, once podman has answered in time."""

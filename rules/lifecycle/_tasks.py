@@ -16,6 +16,7 @@ from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ._backing_up import compute_overdue_time, describe_long_pause, is_repository_damaged
 from ._renewing import is_renewal_planned
 from ._states import next_loss, next_stop
+from ._task_kinds import TASK_KINDS
 
 SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
 """The states that wait for signatures, with the purpose of the signatures."""
@@ -28,14 +29,13 @@ _LAST_DAYS = 7 * 86400
 _LAST_PART = 10
 
 _PAID = (Purpose.farmer, Purpose.extend_paid, Purpose.change_paid)
-_NODE_CALLS = ("set_workload_result", "workload_deleted")
 
 
 class Task(msgspec.Struct, frozen=True):
     """The next action of a person or a node on a reservation."""
 
     who: str  # the threebot id of a person, or the id of a node
-    does: str  # the call that is waited for; or another task, such as ``look``, ``refund`` or ``end``
+    does: str  # its kind, a key of `TASK_KINDS`
     until: int  # when the reservation becomes invalid, in Unix time; 0 for never
     urgent_from: int  # the time from which the reservation is urgent; 0 for at once
     done: int = 0  # how many people have signed so far, or how many workloads were reported
@@ -46,7 +46,7 @@ class Task(msgspec.Struct, frozen=True):
     @property
     def is_of_person(self) -> bool:
         """Whether a person has to do it, rather than a node."""
-        return self.does not in _NODE_CALLS
+        return TASK_KINDS[self.does].owner != "node"
 
 
 def tasks_of(

@@ -10,9 +10,9 @@ from ...engine.transactions._node_tasks import APPROVE, COMPARE, OUTAGE, NodeTas
 from ...engine.transactions._relatives import read_successor_id
 from ...rules import AVAILABLE, Case, NextAction, is_free
 from ...rules.lifecycle._renewing import explain_obstacle
+from ...rules.lifecycle._task_kinds import NODE_WARNINGS
 from ...rules.money._due import is_private
 from ...rules.reservation._suspensions import find_retirement, is_wholly_suspended, list_open_suspensions
-from ...rules.status._node_warnings import NODE_WARNINGS
 from ...rules.status._pools import name_largest
 from ._delivery import News
 from ._messages import Part, add_export, describe_end
@@ -115,7 +115,7 @@ def refusal_part(context: Context, case: Case) -> Part | None:
 
 def node_part(context: Context, task: NodeTask) -> Part:
     """Return what a farmer has to do about a node, or that the node of a customer is offline."""
-    name = brief(context.names_of([task.node_id]).get(task.node_id, task.node_id), 44)
+    name = brief(context.nodes.names_of([task.node_id]).get(task.node_id, task.node_id), 44)
     path = f"/nodes/{quote(task.node_id, safe='')}"
     if task.does == APPROVE:
         return Part(f"Node {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
@@ -124,9 +124,9 @@ def node_part(context: Context, task: NodeTask) -> Part:
         facts.append("If you offer balances, send your receipts again: workloadmanager balance resend")
         return Part("The server was restored from a backup: Compare your payments", facts, "/farm")
     if warning := NODE_WARNINGS.get(task.does):
-        pool = context.availability_of([task.node_id]).get(task.node_id, AVAILABLE).pool
+        pool = context.nodes.availability_of([task.node_id]).get(task.node_id, AVAILABLE).pool
         largest = name_largest(pool.apps, warning.resource) if pool and warning.resource else ""
-        return Part(f"Node {name}: {warning.problem}", [warning.advice], path, [largest] if largest else [])
+        return Part(f"Node {name}: {warning.title}", [warning.advice], path, [largest] if largest else [])
     last_poll = f"Last poll: {date(task.seen)}"
     if task.does == OUTAGE:
         first, *others = task.reservations

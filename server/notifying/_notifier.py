@@ -23,10 +23,9 @@ from ...engine.transactions._reading import current_tasks
 from ...engine.transactions._relatives import read_successor_id
 from ...errors import WorkloadManagerError
 from ...rules import Case, NextAction, reverted, tasks_of
-from ...rules.status._node_warnings import NODE_WARNINGS
+from ...rules.lifecycle._task_kinds import RESERVATION_TASKS, TASK_KINDS
 from .._apprise import send
 from .._options import Http
-from ..dashboard.page._waiting import TASK_LABELS
 from ._balance_news import BalanceTopics, iter_balance_parts
 from ._delivery import (
     USER_RATE,
@@ -70,9 +69,6 @@ _START_DELAY = 600  # seconds after a start of the server in which nodes can pol
 _ANSWERS = ("sign_extend", "sign_extend_paid")
 
 _WITHOUT_REFUND = (RUNS, NOT_RENEWED, *FARMER_NEWS, *REVISION_NEWS, *INCIDENT_NEWS)  # kinds of news
-_APP_FAILURES = ("look", "upload", "free_space", "free_port", "check_backups", "check_certificate", "allow_pause")
-_CATEGORY_OF = {"end": "ends"} | dict.fromkeys((*_APP_FAILURES, OFFLINE, OUTAGE, *NODE_WARNINGS), "fails")
-"""The category of each task in a user's preferences; the default is ``waits``."""
 
 
 class _Due(NamedTuple):
@@ -84,7 +80,7 @@ class _Due(NamedTuple):
 
 def _wants(prefs: Preferences, does: str) -> bool:
     """Return whether a user's preferences include a task."""
-    return _CATEGORY_OF.get(does, "waits") in prefs.about
+    return TASK_KINDS[does].notifies in prefs.about
 
 
 def _topic(reservation_id: int, does: str, case: Case | None, restored_id: int) -> Topic:
@@ -106,7 +102,7 @@ def _topics_of(context: Context, preferences: Mapping[int, Preferences]) -> dict
         found = {
             tid: {
                 (row.reservation_id, does)
-                for does in filter(partial(_wants, prefs), TASK_LABELS)
+                for does in filter(partial(_wants, prefs), RESERVATION_TASKS)
                 for row in tasks.by_actor.get((str(tid), does), ())
             }
             for tid, prefs in preferences.items()
@@ -292,7 +288,7 @@ class Notifier(pykka.ThreadingActor):
         for case in filter(None, map(context.documents.readable, records)):
             tasks = tasks_of(case, now=now, is_replaced=bool(read_successor_id(context, case)))
             for task in (*tasks, *paying_tasks(tasks, case.reservation.customer_tid)):
-                if task.who == str(tid) and task.does in TASK_LABELS and _wants(prefs, task.does):
+                if task.who == str(tid) and task.does in RESERVATION_TASKS and _wants(prefs, task.does):
                     topic = _topic(case.reservation.id, task.does, case, restored_id)
                     current[topic] = name_app(task_part(context, case, task), case)
         return current

@@ -1,5 +1,7 @@
 """The phonebook and the directory of a handle: who is added is found, also after the next start."""
 
+from dataclasses import replace
+
 import pytest
 from support.world import key_of
 
@@ -91,6 +93,6 @@ def test_a_registration_learns_of_many_at_once(world, node_id):
     class OneByOne:
         get, get_node, get_farm = wm.phonebook.get, wm.directory.get_node, wm.directory.get_farm
 
-    context.phonebook = context.directory = OneByOne()
+    context = replace(context, phonebook=OneByOne(), directory=OneByOne())
     assert context.key_of(1) == bytes.fromhex(world.alice.key.public_key)
-    assert context.farmers_of(ids) == {node_id: 5, "node-1": 5}
+    assert context.nodes.farmers_of(ids) == {node_id: 5, "node-1": 5}

@@ -1,5 +1,7 @@
 """Which orders a node gets: those that fit its offer, once somebody has approved it."""
 
+from dataclasses import replace
+
 import pytest
 from support.world import GUEST, HOST, OPERATOR, key_of, node, user
 
@@ -188,7 +190,7 @@ def test_a_directory_of_the_host_can_say_which_reservations_its_nodes_take(world
         def availability_of(self, node_ids):
             return dict.fromkeys(node_ids, takes_none)
 
-    context.directory = OneByOne()
+    context = replace(context, directory=OneByOne())
     assert context.parties([], ids).availability == {}
-    context.directory = Several()
+    context = replace(context, directory=Several())
     assert context.parties([], ids).availability == {world.north.node_id: takes_none}

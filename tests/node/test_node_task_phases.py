@@ -37,15 +37,24 @@ PHASES = {
 }
 
 
-def make_task(*events):
-    task = Task(WEB, threading.Condition(), threading.Event())
-    for event in events:
-        task.advance(TaskEvent(event))
-    return task
+@pytest.fixture
+def make_task():
+    tasks = []
+
+    def make(*events):
+        tasks.append(task := Task(WEB, threading.Condition(), threading.Event()))
+        for event in events:
+            task.advance(TaskEvent(event))
+        return task
+
+    yield make
+    for task in tasks:
+        if not task.is_finished:
+            task.advance(TaskEvent.FINISH)
 
 
 @pytest.mark.parametrize(("phase", "event"), list(product(TaskPhase, TaskEvent)))
-def test_each_event_leads_to_its_phase_or_is_refused_and_changes_nothing(phase, event):
+def test_each_event_leads_to_its_phase_or_is_refused_and_changes_nothing(make_task, phase, event):
     way, following = PHASES[phase]
     task = make_task(*way)
     assert task.phase is phase
@@ -59,18 +68,18 @@ def test_each_event_leads_to_its_phase_or_is_refused_and_changes_nothing(phase, 
 
 
 @pytest.mark.parametrize("name", ["phase", "status", "pid", "is_finished", "is_reported", "uses_volumes"])
-def test_other_code_cannot_set_how_far_a_task_is(name):
+def test_other_code_cannot_set_how_far_a_task_is(make_task, name):
     with pytest.raises(AttributeError):
         setattr(make_task(), name, None)
 
 
 @pytest.mark.parametrize("events", [("start", "restart"), ("start", "finish"), ("complete", "finish")])
-def test_a_program_that_has_run_still_counts_as_started_for_those_that_depend_on_it(events):
+def test_a_program_that_has_run_still_counts_as_started_for_those_that_depend_on_it(make_task, events):
     assert make_task(*events).was_started
     assert not make_task("create", "hold", "release").was_started
 
 
-def test_work_that_podman_has_held_up_begins_again_in_the_first_phase(monkeypatch):
+def test_work_that_podman_has_held_up_begins_again_in_the_first_phase(make_task, monkeypatch):
     task = make_task()
     monkeypatch.setattr(task, "sleep", lambda _: False)
     found = []

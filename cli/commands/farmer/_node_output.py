@@ -108,12 +108,12 @@ def _note_pool(session: Session, pool: Pool) -> None:
 
 def _note_traffic_and_warnings(session: Session, found: FoundNode) -> None:
     from ....rules.hosting._traffic import describe_traffic
-    from ....rules.status._node_warnings import NODE_WARNINGS
+    from ....rules.lifecycle._task_kinds import NODE_WARNINGS
 
     if traffic := describe_traffic(found.features, found.bandwidth):
         session.note(traffic)
     for warning in filter(None, map(NODE_WARNINGS.get, found.warnings)):
-        session.note(f"Warning: {warning.problem}. {warning.advice}")
+        session.note(f"Warning: {warning.title}. {warning.advice}")
 
 
 def label_node(node: FoundNode) -> str:

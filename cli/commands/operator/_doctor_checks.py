@@ -22,7 +22,7 @@ from ....common.mounts import Mount, list_mounts
 from ....common.paths import path_exists
 from ....common.words import count, duration, format_bytes
 from ....engine import History
-from ....errors import WorkloadManagerError, printable, split_advice
+from ....errors import Message, WorkloadManagerError, printable
 from ....host import Check, State, backup_check, clock_check, deadline_check, disk_check, space_check, usage_check
 from ....host._health import notification_checks
 from ....schema import Registry
@@ -162,8 +162,7 @@ def check_store(folder: Path, *, full: bool, progress: bcdb.Progress) -> Iterato
             return
         found = bcdb.examine_store(folder, full=full, now=int(time.time()), progress=progress)
     except WorkloadManagerError as error:
-        cause, advice = split_advice(error.message)
-        yield Check("opening", WRONG, cause, advice or "check the system log")
+        yield Check("opening", WRONG, error.cause, error.suggestion or "check the system log")
         return
     yield Check("opening", OK, f"the store opens, and has layout {known.layout}")
     pages = "; every page of the file is sound" if known.pages else ""
@@ -306,7 +305,7 @@ def _consistency(found: bcdb.Examined, *, pages: str = "", restoring: str) -> It
         yield Check("agreement", OK, checked, "--full checks all of them")
     for problem in found.problems[:MAX_LISTED]:
         advice = "workloadmanager bcdb rebuild" if bcdb.is_index_problem(problem) else restoring
-        yield Check("agreement", WRONG, split_advice(problem)[0], advice)
+        yield Check("agreement", WRONG, Message(problem).cause, advice)
     if (more := len(found.problems) - MAX_LISTED) > 0:
         yield Check("agreement", WRONG, count(more, "more problem"), "workloadmanager bcdb check")
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from shlex import quote
 
 from ....common.words import brief
-from ....errors import InputError
+from ....errors import InputError, Message
 from ....rules import MAX_FILES_BYTES, File, find_mountpoint
 from ....rules.hosting._data_layout import DATABASE_HEAD, is_database
 from ....rules.reservation._files import get_default_mode, is_private
@@ -23,7 +23,9 @@ from ._shares import advise_sharing
 
 _OCTAL = re.compile(r"0o?[0-7]{1,4}|1?[4-7][04-7]{2}|[67][0-7]{2}")  # other numbers are what YAML makes of these
 MAX_FILES = 128
-_TOO_MUCH = f"configs, secrets and code can have {MAX_FILES_BYTES // 1024} KiB together; mount more under volumes"
+_TOO_MUCH = Message(
+    f"configs, secrets and code can have {MAX_FILES_BYTES // 1024} KiB together", "mount more under volumes"
+)
 
 
 class CannotCopy(Exception):
@@ -44,7 +46,7 @@ class Copies:
             self.choose_modes(bind, files)
             self._copy(bind.service, files, bind.target)
         except InputError as error:
-            raise CannotCopy(error.message) from error
+            raise CannotCopy(Message(error.cause, error.suggestion)) from error
         return list(files)
 
     def _list_files(self, bind: Bind) -> dict[str, LocalFile]:
@@ -53,7 +55,8 @@ class Copies:
         try:
             return self._reader.folder.list_below(bind.name or "").files
         except InputError as error:
-            raise InputError(f"{error.message}; for a folder of data, use a named volume") from error
+            advice = "; ".join(filter(None, [error.suggestion, "for a folder of data, use a named volume"]))
+            raise InputError(Message(error.cause, advice)) from error
 
     def choose_modes(self, bind: Bind, files: dict[str, LocalFile]) -> None:
         """Let the ``files`` of a mount that 0.22 has sent keep their modes, as a program may depend on that."""
@@ -87,8 +90,8 @@ class Copies:
         """Record a file that this computer lacks. That is an error, unless the service has it already."""
         advice = "put it there, or end it with / if it is a folder" if ".volumes[" in part.path else "put it there"
         if ".volumes[" in part.path and written.startswith("/"):
-            advice += advise_sharing(self._reader, written, "a file")
-        refusal = part.problem(f"the file {brief(written)} is not in the project's folder; {advice}")
+            advice = Message(t"{advice}{advise_sharing(self._reader, written, 'a file')}")
+        refusal = part.problem(Message(f"the file {brief(written)} is not in the project's folder", advice))
         self._reader.lacks(Reading(service.name, "files", target, written, unset=(written,)), refusal)
         service.copies[target] = written
 
@@ -108,12 +111,14 @@ class Copies:
     def _copy(self, service: Service, local: Mapping[str, LocalFile], target: str) -> None:
         """Copy files by their paths in a folder. An empty path stands for a single file."""
         if (count := len(service.files) + len(local)) > MAX_FILES:
-            raise InputError(f"makes {count} files; a service can have {MAX_FILES} configs, secrets and files of code")
+            raise InputError(
+                Message(f"makes {count} files", f"a service can have {MAX_FILES} configs, secrets and files of code")
+            )
         files = dict[str, File]()
         remaining = self._remaining_bytes
         for path, file in local.items():
             if not can_be_mounted(path):
-                raise InputError(f"{brief(file.name)} has a name that cannot be mounted; rename it")
+                raise InputError(Message(f"{brief(file.name)} has a name that cannot be mounted", "rename it"))
             content = self._reader.folder.read(file.name, remaining).content
             files[joined(target, path)] = File(content, file.mode)
             self._reader.spend(service.part, 256 + len(content) // 16)

@@ -6,7 +6,7 @@ That is a writable folder with files, a database file, or anything that is too l
 from contextlib import suppress
 
 from ....common.words import brief
-from ....errors import InputError
+from ....errors import InputError, Message
 from ....rules import MAX_FILES_BYTES
 from ....rules.hosting._data_layout import LOG_SUFFIXES, names_folder
 from ....rules.reservation._files import is_private
@@ -95,7 +95,7 @@ class FilledVolumes:
             except CannotCopy as error:
                 if not (self._find_volume(bind) or bind.sent):
                     raise
-                raise InputError(str(error).partition("; ")[0]) from error  # its advice would hide the app's data
+                raise InputError(Message(error.args[0]).cause) from error  # its suggestion would hide the app's data
         elif bind.sent or self._has_sent_elsewhere(bind):
             if self._copies.keep_missing(bind, bind.sent, bind.written, bind.target):
                 self._reader.note(bind.part, f"this computer lacks {brief(bind.written)}, so the app keeps its files")

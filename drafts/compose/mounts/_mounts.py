@@ -8,7 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from ....common.words import brief
-from ....errors import InputError
+from ....errors import InputError, Message
 from ....rules import find_mountpoint
 from ....rules.hosting._data_layout import has_database_name, is_within
 from ....schema import near_miss
@@ -93,7 +93,7 @@ class Mounts:
         mounts: dict[str, _Mount] = {}
         for target, mount in self._mounts_of(service):
             if target in mounts and (earlier := mounts[target].part).source == mount.part.source:
-                self._reader.note(earlier, f"is ignored: {mount.part.path} mounts {brief(target)}, too")
+                self._reader.ignore(earlier, f"{mount.part.path} mounts {brief(target)}, too")
             mounts[target] = mount
         return mounts
 
@@ -232,7 +232,7 @@ class Mounts:
         """Add the volumes that lie in others, and note those that nothing mounts."""
         for source, part in self._skipped.items():
             if source not in self._sources:
-                self._reader.note(part, "is ignored: no service mounts it")
+                self._reader.ignore(part, "no service mounts it")
         self._shares.note_unused()
         self._volumes.finish()
         self._uploads.finish()
@@ -341,7 +341,7 @@ class Mounts:
     def _bind(self, service: Service, part: Part, source: str, target: str) -> None:
         _, written = self._locate(source)
         if CLOCK_PATH.fullmatch(written):
-            self._reader.note(part, "is ignored: containers have UTC; set the variable TZ for another zone")
+            self._reader.ignore(part, "containers have UTC; set the variable TZ for another zone")
         elif self._shares.has(service, target):
             check_modes(self._reader, part)
             self._shares.add(service, part, target)
@@ -378,7 +378,8 @@ class Mounts:
             self._volumes.add_folder(service, part, written, target)
             note = f"{brief(written)} becomes the volume {service.volumes[target]}; nothing is copied"
             if not name:
-                note += advise_on_code(service, written) or advise_sharing(self._reader, written, "the real folder")
+                advice = advise_on_code(service, written) or advise_sharing(self._reader, written, "the real folder")
+                note = Message(t"{note}{advice}")
             self._note_empty(part, note)
             self._empty_folders.note_missing(bind, mounts)
 

@@ -4,10 +4,11 @@ import re
 from collections.abc import Sequence
 
 from ....common.words import brief
-from ....errors import InputError
+from ....errors import Hint, InputError, Message
 from ....rules.hosting._data_layout import is_within
 from ....rules.validation._folders import describe_danger
 from ...inputs._share_syntax import is_shared, read_share
+from .._keys import SHARE_KEY
 from .._project import Service
 from .._reader import Reader
 from .._tree import Part
@@ -52,8 +53,9 @@ class Shares:
         elif is_kept and (has_variable or self._reader.deployed.keeps_folders):
             self._folders[service.name, target] = present
         elif is_kept:
-            advice = "name all folders that are shared now with --share, or give --share none"
-            raise InputError(f"{brief(written)} is not shared, and would replace {brief(present)}; {advice}")
+            how = Hint("with --share, or give --share none", "in x-workloadmanager.share, or write none there")
+            problem = f"{brief(written)} is not shared, and would replace {brief(present)}"
+            raise InputError(Message(problem, t"name all folders that are shared now {how}"))
 
     def _is_shared(self, path: str) -> bool:
         return is_shared(path, self._shares)
@@ -80,7 +82,7 @@ def advise_sharing(reader: Reader, written: str, what: str) -> str:
     place = find_place(reader, written)
     if place.startswith("/") and describe_danger(place):
         return ""
-    return f"; for {what} of your own server, give --share"
+    return Message(t"; for {what} of your own server, {Hint('give --share', f'add {SHARE_KEY}')}")
 
 
 def _may_mean(written: str, folder: str) -> bool:

@@ -5,7 +5,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ....common.words import brief
-from ....errors import InputError
+from ....errors import Hint, InputError, Message
 from ....rules import MAX_ALIAS, name_problem
 from ....schema import near_miss
 from .._project import Service
@@ -126,7 +126,9 @@ def _find_staying(reader: Reader, networks: Sequence[_Network], name: str) -> _M
     services = reader.project.services
     if _takes_all(networks, name) and len(present) == len(reader.deployed.networks):
         return dict.fromkeys(services, Part(None))
-    reader.note(reader.top.get("networks"), f"lacks {name}, in which the app stays until --join names others, or none")
+    join = Hint("--join", "x-workloadmanager.join")
+    stays = Message(t"lacks {name}, in which the app stays until {join} names others, or none")
+    reader.note(reader.top.get("networks"), stays)
     return {service: Part(None) for service in present if service in services}
 
 
@@ -154,5 +156,5 @@ def _note_networks(reader: Reader, networks: Sequence[_Network]) -> None:
     joined = {name for service in services for name in service.shared_networks}
     suggested = [network for network in networks if network.members and network.name and network.name not in joined]
     for network in suggested:
-        advice = f"to meet your other apps there, add --join {brief(network.name, 80)}"
-        reader.note(network.part, f"no other app is in it; {advice}")
+        join = Hint.listing("join", [brief(network.name, 80)])
+        reader.note(network.part, Message("no other app is in it", t"to meet your other apps there, add {join}"))

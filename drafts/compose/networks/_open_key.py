@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from ....common.words import brief
-from ....errors import InputError
+from ....errors import Hint, InputError, Message
 from ....rules.hosting._option_labels import describe_ports, split_port
 from ....schema import near_miss
 from ...inputs._site_syntax import MAX_PORT, NOT_HTTP
@@ -198,7 +198,8 @@ def _find_kept_ports(reader: Reader, service: Service, line: _Line) -> dict[str,
     reader.spend(line.part, len(deployed))
     kept = line.select_same_targets(deployed)
     if kept and kept != line.ports:
-        reader.note(line.part, f"stays {describe_ports(kept)}, as its variable is not set here; --open changes that")
+        stays = f"stays {describe_ports(kept)}, as its variable is not set here"
+        reader.note(line.part, Message(stays, t"{Hint('--open', 'its field')} changes that"))
     return kept
 
 
@@ -217,23 +218,25 @@ def _note_closed_ports(reader: Reader, service: Service, lines: Sequence[_Line])
     wanted = [port for port in service.ports if port not in opened and _needs_public_port(port)]
     closed = [line for line in lines if line.ports.keys() - service.open_ports.keys()]
     if wanted:
-        reason = f"{_abridge(wanted)} cannot become public with --publish, which is for websites"
-        reader.note(service.part, f"{reason}; on your own server, {_advise_opening(service, closed)}")
+        publish = Hint("become public with --publish", "get a public name")
+        reason = t"{_abridge(wanted)} cannot {publish}, which is for websites"
+        reader.note(service.part, Message(reason, t"on your own server, {_advise_opening(service, closed)}"))
     elif closed:
         path = service.part.get("ports").path
-        advice = f"; on your own server, --open {service.name} opens them to everybody"
+        advice = t"on your own server, {Hint.listing('open', [service.name])} opens them to everybody"
         notes = reader.project.notes
-        notes[:] = [replace(note, message=note.message + advice) if note.path == path else note for note in notes]
+        notes[:] = [
+            replace(each, message=Message(each.message, advice)) if each.path == path else each for each in notes
+        ]
 
 
 def _advise_opening(service: Service, closed: Sequence[_Line]) -> str:
     lines = [line for line in closed if _needs_public_port(f"{line.targets[0]}/{line.protocol}")]
-    flags = list(dict.fromkeys(f"--open {service.name}:{line.targets[0]}" for line in lines))
-    if not flags:
-        return '--open takes lines with two ports and no address, such as "222:22"'
-    if len(flags) > _MAX_LISTED:
-        return f"add --open {service.name}"
-    return f"add {' '.join(flags)}"
+    ports = list(dict.fromkeys(f"{service.name}:{line.targets[0]}" for line in lines))
+    if not ports:
+        flag = Hint("--open", "x-workloadmanager.open")
+        return Message(t'{flag} takes lines with two ports and no address, such as "222:22"')
+    return Message(t"add {Hint.listing('open', ports if len(ports) <= _MAX_LISTED else [service.name])}")
 
 
 def _needs_public_port(port: str) -> bool:

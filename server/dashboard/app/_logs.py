@@ -26,7 +26,7 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     containers = found if is_own and case.state <= NextAction.deploy else []
     origins = {each.id: _origin(page, case, each) for each in containers}
     begun = [each for each in containers if _has_begun(case, each.status)]
-    offers = page.site.context.availability_of({each.node_id for each in begun}) if begun else {}
+    offers = page.site.context.nodes.availability_of({each.node_id for each in begun}) if begun else {}
     tid = case.reservation.customer_tid
     has_commands = not page.command("", tid)["is_near"] or is_loopback(page.request.url.hostname or "")
     with_ssh = {node_id for node_id, offer in offers.items() if "ssh" in offer.features and has_commands}
@@ -65,7 +65,7 @@ def _write_command(page: PageRequest, case: Case, service: Item, pattern: str) -
 def _read_keys(page: PageRequest, tid: int, node_id: str) -> dict[str, str]:
     """Return the public keys that sign a grant and its answer."""
     context = page.site.context
-    return {"customer": context.keys_of([tid]).get(tid, ""), "node": (context.node_key_of(node_id) or b"").hex()}
+    return {"customer": context.users.keys_of([tid]).get(tid, ""), "node": (context.node_key_of(node_id) or b"").hex()}
 
 
 def _chosen(page: PageRequest, case: Case, logged: Sequence[Item]) -> Item:

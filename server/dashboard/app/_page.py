@@ -280,7 +280,7 @@ def _find_actions(case: Case, items: Sequence[Item]) -> PageData:
 def _takes_changes(page: PageRequest, case: Case) -> bool:
     if case.has_expired:
         return False
-    offers = page.site.context.availability_of({each.node_id for each in case.placements})
+    offers = page.site.context.nodes.availability_of({each.node_id for each in case.placements})
     return any("change" in each.features for each in offers.values())
 
 

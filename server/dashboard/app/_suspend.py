@@ -91,7 +91,7 @@ def _make_event(page: PageRequest, purpose: Purpose, tid: int) -> Suspended | Re
     latest = count_suspensions(page.case, tid)
     if purpose is Purpose.resume:
         return Resumed(tid, latest)
-    offers = page.site.context.availability_of({placement.node_id for placement in page.case.placements})
+    offers = page.site.context.nodes.availability_of({placement.node_id for placement in page.case.placements})
     return Suspended(tid, latest + 1, "", page.now, offers)
 
 

@@ -14,7 +14,7 @@ from ....rules.reservation._backups import find_last_sound
 from ....rules.reservation._suspensions import is_wholly_suspended
 from ..change._page import about, changeable, make_planner, may_change
 from ..change._review import own_review
-from ..page._labels import sentence_of
+from ..page._hints import sentence_of
 from ..page._namesakes import find_namesakes
 from ..page._site import PageData, PageRequest
 
@@ -66,7 +66,7 @@ def backups_page(page: PageRequest) -> PageData:
 
 def describe_refusal(error: WorkloadManagerError) -> str:
     """Return all problems of an error as sentences."""
-    return " ".join(sentence_of(problem.message) for problem in error.problems)
+    return " ".join(sentence_of(problem) for problem in error.problems)
 
 
 def _find_default(case: Case, backup: BackupStatus) -> str:

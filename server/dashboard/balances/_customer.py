@@ -7,7 +7,7 @@ from ....errors import InputError, PermissionDenied
 from ....rules.money._bank import group_in_fours
 from ..page._draft_manager import calls_of
 from ..page._farm_access import ask_to_log_in
-from ..page._labels import sentence_of
+from ..page._hints import sentence_of
 from ..page._site import PageData, PageRequest
 
 
@@ -22,7 +22,7 @@ def transfer_page(page: PageRequest) -> PageData:
     try:
         transfer = apps.draft_transfer(calls_of(page), page.caller.tid, farm, typed)
     except InputError as error:
-        errors["amount"] = sentence_of(error.message)
+        errors["amount"] = sentence_of(error)
         transfer = apps.draft_transfer(calls_of(page), page.caller.tid, farm)
     code = transfer.make_qr_code()
     picture = code.svg_inline(omitsize=True, light="#fff", svgclass=None) if code else ""

@@ -12,7 +12,8 @@ from ....rules.money._bank import group_in_fours
 from ....rules.money._deposits import Deposit, deposit_bytes
 from ..page._draft_manager import calls_of
 from ..page._farm_access import own_farm
-from ..page._labels import isolated, sentence_of
+from ..page._hints import sentence_of
+from ..page._labels import isolated
 from ..page._site import PageData, PageRequest, Redirect
 
 _CANNOT_EMPTY = {
@@ -39,7 +40,7 @@ def prepaid_page(page: PageRequest) -> PageData:
             if not errors:
                 page.calls.farms_edit(farm_id=farm.id, iban=typed["iban"], holder=typed["holder"])
         except InputError as error:
-            errors[error.path] = sentence_of(f"this {error.message}")
+            errors[error.path] = sentence_of(error, "this ")
         if not errors:
             page.calls.farms_accept(farm_id=farm.id, prepaid="stop" not in page.form)
             raise Redirect(f"/farms/{farm.id}")
@@ -65,7 +66,7 @@ def deposit_page(page: PageRequest) -> PageData:
             )
             _refuse_known_source(page, deposit)
         except (InputError, NotFound, Conflict) as error:
-            errors[error.path if error.path in typed else "customer"] = sentence_of(error.message)
+            errors[error.path if error.path in typed else "customer"] = sentence_of(error)
         else:
             return _signing_data(page, farm, deposit)
     return {"farm": farm, "typed": typed, "errors": errors, "is_sent": page.form is not None}

@@ -1,6 +1,5 @@
 """The page on which a customer pastes the Compose file of a running app again. It revises the app as `up` does."""
 
-import re
 from collections import defaultdict
 
 from starlette.datastructures import QueryParams
@@ -11,12 +10,11 @@ from ....errors import Problem, WorkloadManagerError
 from ..order._form import at_line
 from ..order._secrets import VARIABLE, boxed, read_digest_key, with_secrets, without_secrets
 from ..order._variables import TYPE_PASSWORD, Variables
-from ..page._labels import name_disk, with_volume_names
+from ..page._labels import with_volume_names
 from ..page._site import PageData, PageRequest
 from ._page import about, changeable
 from ._review import own_review
 
-_UNUSED_VOLUME = re.compile(r"Volume (\S+) (?:\((\S+)\) )?is not used")
 _DELETES_DATA = (
     "The file lacks a service that keeps data on no volume, and that data would be deleted. Give it a volume first. "
     "Only workloadmanager up, in a terminal, deletes data."
@@ -32,7 +30,7 @@ def compose_page(page: PageRequest) -> PageData:
     is_sent = given.get("do") == "review"
     if is_sent and (plan := form.revise()):
         fields = QueryParams([(name, text) for name, text in given.multi_items() if name != "do"])
-        remarks = [*form.list_notes(), *map(_name_unused_volume, plan.change.remarks)]
+        remarks = [*form.list_notes(), *plan.change.remarks]
         return own_review(page, plan, "Change", without_secrets(fields, owner, page.site.form_key), remarks=remarks)
     kept = boxed(form.variables.secrets(), owner, page.site.form_key)
     return {**about(page), "form": form, "errors": form.errors, "is_sent": is_sent, "kept": kept}
@@ -106,7 +104,3 @@ class _FileForm:
             return
         sentence = _DELETES_DATA if problem.path == drafts.DELETE_DATA else at_line(problem)
         self.errors["file"] = f"{self.errors['file']} {sentence}".strip()
-
-
-def _name_unused_volume(remark: str) -> str:
-    return _UNUSED_VOLUME.sub(lambda found: f"Volume {name_disk(found[2] or found[1])} is not used", remark)

@@ -15,7 +15,7 @@ from ....models.documents import Data
 from ....rules import MAX_DEVICE_NAME, Case, NextAction
 from ....schema import to_dict
 from ..page._draft_manager import calls_of
-from ..page._labels import sentence_of
+from ..page._hints import sentence_of
 from ..page._site import PageData, PageRequest
 from ._diff import device_names
 from ._page import about, changeable, may_change
@@ -80,14 +80,14 @@ def device_page(page: PageRequest) -> PageData:
     try:
         _, local = drafts.entrance(planner.manager, planner.base)
     except Conflict as error:
-        obstacle = sentence_of(error.message)
+        obstacle = sentence_of(error)
     try:
         if typed.pop("do") == "review" and not obstacle:
             plan = planner.plan_new_device(typed["name"], typed["public_key"])
             after = _path(page.case, typed["public_key"])
             return own_review(page, plan, "Add a device to", [*typed.items()], after=after)
     except WorkloadManagerError as error:
-        errors["name" if error.path == "name" else "all"] = sentence_of(error.problems[0].message)
+        errors["name" if error.path == "name" else "all"] = sentence_of(error.problems[0])
     data = {"errors": errors, "is_sent": bool(errors), "obstacle": obstacle, "local": local}
     return {**about(page), **data, "name": typed["name"], "max_length": MAX_DEVICE_NAME}
 

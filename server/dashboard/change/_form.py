@@ -19,7 +19,8 @@ from ....errors import InputError, Problem, WorkloadManagerError
 from ....models.manager import Manager
 from ....rules import container_resources
 from ..order._form import read_folder, size_of
-from ..page._labels import as_typed, sentence_of
+from ..page._hints import sentence_of
+from ..page._labels import as_typed
 
 _FIELDS = {"flist": "image", "environment": "variables", "secret_environment": "secrets", "command": "command"}
 _FIELDS |= {"cpu": "cpu", "millicores": "cpu", "memory": "memory", "size": "size"}
@@ -102,7 +103,7 @@ class ChangeForm:
         try:
             yield self.values[name].strip()
         except WorkloadManagerError as error:
-            self.errors[name] = sentence_of(error.message)
+            self.errors[name] = sentence_of(error)
 
     def note(self, error: WorkloadManagerError) -> None:
         """Record the problems of a refused change, each at its field if it has one."""
@@ -113,7 +114,7 @@ class ChangeForm:
             if found and int(found[2]) < len(ids[found[1]]):  # a new disk has no id yet
                 name = f"{_FIELDS.get(found[3])}-{ids[found[1]][int(found[2])]}"
             name = name if name in self.values else "all"
-            self.errors[name] = f"{self.errors[name]} {sentence_of(each.message)}".strip()
+            self.errors[name] = f"{self.errors[name]} {sentence_of(each)}".strip()
 
     def edits(self) -> Edits:
         """Return what the customer wants to change."""

@@ -8,11 +8,12 @@ from .... import apps, drafts, rules
 from ....drafts import RevisionBase
 from ....drafts.revisions._endings import list_reruns
 from ....engine import Role
-from ....errors import Conflict, PermissionDenied, WorkloadManagerError
+from ....errors import Conflict, PermissionDenied, WorkloadManagerError, as_warning
 from ....models.manager import Manager
 from ....rules import NextAction
 from ..page._draft_manager import calls_of
-from ..page._labels import sentence_of, title_of
+from ..page._hints import sentence_of
+from ..page._labels import title_of
 from ..page._site import PageData, PageRequest
 from ..page._takeovers import TAKE_OVER, list_unasked_takeovers
 from ._diff import in_short, name_of
@@ -128,8 +129,10 @@ def _describe_moves(edits: drafts.Edits, change: drafts.Change) -> Iterator[str]
         for folder in (*edit.moved_mounts.values(), *edit.new_volumes):
             if folder not in planned:
                 yield (
-                    f"Warning: the image does not declare {folder} for its data. Files that were written there "
-                    "without a volume are lost, unless this page says that they move. Save them first."
+                    as_warning(
+                        f"the image does not declare {folder} for its data. Files that were written there "
+                        "without a volume are lost, unless this page says that they move. Save them first."
+                    )
                 )
 
 
@@ -156,7 +159,7 @@ def rollback_page(page: PageRequest) -> PageData:
                     return own_review(page, plan, "Roll back", typed, back_to=to, remarks=plan.change.remarks)
                 problem = f"The services of revision {to} run or wait already, so there is nothing to sign."
         except WorkloadManagerError as error:
-            problem = " ".join(sentence_of(each.message) for each in error.problems)
+            problem = " ".join(sentence_of(each) for each in error.problems)
             if any(each.path == drafts.DELETE_DATA for each in error.problems):
                 problem = f"Revision {to} lacks a service that keeps data now. Going back would delete that data."
     numbers = [each["number"] for each in sorted(versions, key=lambda each: not each["has_run"])]

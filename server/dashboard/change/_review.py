@@ -14,8 +14,8 @@ from ....engine import sees_secrets
 from ....errors import Conflict, WorkloadManagerError
 from ....rules import Answer, Case, Growth, NextAction, PaymentState, Proposal, Purpose, Resources, RevisionAnswered
 from ....rules.money._due import is_private
-from ..page._advice import reword_advice
 from ..page._draft_manager import calls_of
+from ..page._hints import word_remark
 from ..page._labels import line_of, title_of
 from ..page._location import warn_of_relays
 from ..page._money import (
@@ -71,7 +71,7 @@ def own_review(
     unpaid = " Do not pay for that one." if case.growth else ""
     replaces = [f"It replaces revision {case.proposal.number}, which waits.{unpaid}"] if case.proposal else []
     privacy = warn_of_relays(page, case) if set(proposal.sites) - set(case.terms.sites) else ()
-    advice = map(reword_advice, [*remarks, *plan.reach, *iter_way_back_remarks(change, page.now)])
+    advice = map(word_remark, [*remarks, *plan.reach, *iter_way_back_remarks(change, page.now)])
     like = f", with the services of revision {back_to}" if back_to else ""
     review = _review(page, ahead, number, (Purpose.change, tid), text, proposal, change.data)
     services = " and ".join(name_of(case, service) for service in sorted(only))

@@ -12,7 +12,7 @@ from ....rules import cores_of
 from ....schema import NOT_SET
 from ..page._draft_manager import calls_of
 from ..page._farm_access import own_farm
-from ..page._labels import sentence_of
+from ..page._hints import sentence_of
 from ..page._site import PageData, PageRequest, Redirect
 
 
@@ -94,7 +94,7 @@ def _trust(page: PageRequest, farm_id: int, name: str, errors: dict[str, str]) -
     try:
         page.calls.farms_accept(farm_id=farm_id, add=[user_of(calls_of(page), name)])
     except (InputError, NotFound) as error:
-        errors["customer"] = sentence_of(error.message)
+        errors["customer"] = sentence_of(error)
 
 
 def _limit_credit(page: PageRequest, farm_id: int, amount: str, errors: dict[str, str]) -> None:
@@ -156,7 +156,7 @@ def refuse_page(page: PageRequest) -> PageData:
             else:
                 page.calls.farms_accept(farm_id=farm.id, refuse=[user_of(calls_of(page), typed)])
         except (InputError, NotFound) as error:
-            errors["customer"] = sentence_of(error.message)
+            errors["customer"] = sentence_of(error)
         else:
             raise Redirect(f"/farms/{farm.id}")
     return {"farm": farm, "typed": typed, "errors": errors, "is_sent": bool(errors)}

@@ -15,7 +15,7 @@ from ....errors import Conflict, InputError
 from ....rules import DEFAULT_GRACE, MAX_GRACE, Resources, Tariff, prices_of
 from ....schema import to_dict
 from ..page._farm_access import own_farm, town_of, unit_price
-from ..page._labels import sentence_of
+from ..page._hints import sentence_of
 from ..page._site import PageData, PageRequest, Redirect
 from ._accept import describe_limits
 
@@ -92,12 +92,12 @@ class FarmForm:
         try:
             digits = digits_of(currency, "currency")
         except InputError as error:
-            self.errors["currency"] = sentence_of(f"this {error.message}")
+            self.errors["currency"] = sentence_of(error, "this ")
         for name in _PRICES if self.typed["hru"] else _PRICES[:-1]:
             try:
                 amounts[name] = _amount(self.typed[name], currency, digits)
             except InputError as error:
-                self.errors[name] = sentence_of(error.message)
+                self.errors[name] = sentence_of(error)
         if self.errors:
             return None
         hard_disk = amounts.get("hru", amounts["sru"])
@@ -174,7 +174,7 @@ class FarmForm:
         """
         for problem in error.problems:
             field = _FIELD_OF.get(re.split(r"[.\[]", problem.path.removeprefix("farm."))[0], "")
-            self.errors[field] = sentence_of(problem.message)
+            self.errors[field] = sentence_of(problem)
             if field == "name" and isinstance(error, Conflict):
                 self.errors[field] = "This name is taken, or looks like one that is. Choose another one."
 

@@ -100,7 +100,7 @@ def retire_page(page: PageRequest) -> PageData:
         Redirect: the node, once it is paused.
     """
     node = _own_node(page)
-    offer = page.site.context.availability_of({node.node_id}).get(node.node_id, AVAILABLE)
+    offer = page.site.context.nodes.availability_of({node.node_id}).get(node.node_id, AVAILABLE)
     stored = {"reason": offer.reason, "retires": _format_day(offer.retires)}
     typed = stored
     errors = {}

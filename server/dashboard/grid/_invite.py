@@ -3,7 +3,7 @@
 from ....client.invitations import invite
 from ....errors import Conflict, InputError, PermissionDenied
 from ..page._farm_access import ask_to_log_in
-from ..page._labels import sentence_of
+from ..page._hints import sentence_of
 from ..page._site import PageData, PageRequest
 
 
@@ -17,14 +17,14 @@ def invite_page(page: PageRequest) -> PageData:
     has_one_farmer = len({farm.threebot_id for farm in farms}) == 1  # else none is assumed to be the operator's
     ticked = private if has_one_farmer else []
     name = ""
-    errors = {}
+    errors = dict[str, str]()
     if page.form is not None:
         name = page.form.get("name", "").strip()
         ticked = [farm for farm in private if str(farm.id) in page.form.getlist("farm")]
         try:
             invitation = invite(page.calls, name, str(page.request.base_url))
         except (InputError, Conflict) as error:
-            errors["name"] = sentence_of(error.message)
+            errors["name"] = sentence_of(error)
         else:
             if invitation.link:
                 for farm in ticked:

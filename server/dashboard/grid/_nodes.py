@@ -7,7 +7,8 @@ from ....bcdb import Filter
 from ....common.words import count, size, span
 from ....directory import NodeCapacity, capacity_of_nodes, total_capacity
 from ....rules.hosting._traffic import describe_traffic
-from ....rules.status._node_warnings import NODE_WARNINGS, list_warnings
+from ....rules.lifecycle._task_kinds import NODE_WARNINGS
+from ....rules.status._node_warnings import list_warnings
 from ....rules.status._pools import label_app
 from ..farm._machines import sort_by_name
 from ..page._farm_access import manages

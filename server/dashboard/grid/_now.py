@@ -11,6 +11,7 @@ from ....engine import Happened
 from ....models.replies import AttentionActor
 from ....rules import PURPOSE_OF, SIGNING, Case, NextAction, is_free
 from ....rules.lifecycle._renewing import compute_renewal_time
+from ....rules.lifecycle._task_kinds import TASK_KINDS
 from ....rules.status._states import RunState
 from ..page._history import Line, lines_of
 from ..page._labels import ACTS, line_of, natural_key, noun_of, one_line
@@ -58,7 +59,7 @@ def now_page(page: PageRequest) -> PageData:
     listed = page.calls.reservations_attention(limit=NO_LIMIT).actors if is_all else attention.actors
     # The row of the farmer tells of an outage, and no reservation waits for a comparison.
     listed = [actor for actor in listed if actor.does not in ("outage", "compare_payments")]
-    actors = [actor for actor in listed if actor.urgent or actor.nodes or actor.does in _DOES]
+    actors = [actor for actor in listed if actor.urgent or actor.nodes or TASK_KINDS[actor.does].one]
     shown = actors[: _MAX_ROWS if is_all else _FIRST_ROWS]
     first = next((actor for actor in actors if actor.until), None)
     is_empty = not actors and not any(page.state_counts.values())
@@ -99,79 +100,12 @@ def _otherwise(page: PageRequest, actor: AttentionActor, first: Case, invalid: s
     return f"{does} in {page.left(actor.until)}"
 
 
-_DOES = {
-    "look": ("has a {} that {}", ""),
-    "check_backups": ("has a backup that is overdue or damaged", "has overdue or damaged backups in {} reservations"),
-    "allow_pause": (
-        "has a backup that needs a longer pause",
-        "has backups that need a longer pause in {} reservations",
-    ),
-    "check_certificate": ("has a certificate that ends soon", "has certificates that end soon in {} reservations"),
-    "upload": ("has to finish an upload", "has to finish uploads for {} reservations"),
-    "free_space": ("has a volume that is nearly full", "has nearly full volumes in {} reservations"),
-    "free_port": ("has lost an open port", "has lost open ports in {} reservations"),
-    "sign_customer": ("has to sign a reservation", "has to sign {} reservations"),
-    "sign_provision": ("is asked to agree to a reservation", "is asked to agree to {} reservations"),
-    "sign_farmer": ("has to confirm a payment", "has to confirm {} payments"),
-    "sign_extend": ("is asked to agree to an extension", "is asked to agree to {} extensions"),
-    "sign_extend_paid": ("has to confirm the payment of an extension", "has to confirm the payment of {} extensions"),
-    "sign_change": ("is asked to agree to a change", "is asked to agree to {} changes"),
-    "sign_change_paid": (
-        "has to confirm the payment of more resources",
-        "has to confirm {} payments for more resources",
-    ),
-    "refund": ("has to return a payment", "has to return the payments of {} reservations"),
-    "payment_returned": ("gets a payment back", "gets the payments of {} reservations back"),
-    "end": ("should extend what ends soon, or copy its data", "should extend {} that end soon, or copy their data"),
-}
-"""What people have to do, for one and for several reservations. All other tasks are those of nodes."""
-_FREE = {
-    "sign_farmer": ("has to accept a free order", "has to accept {} free orders", "has to answer {} orders"),
-    "sign_extend_paid": (
-        "has to accept a free extension",
-        "has to accept {} free extensions",
-        "has to answer {} extensions",
-    ),
-    "sign_change_paid": (
-        "has to accept a free change",
-        "has to accept {} free changes",
-        "has to answer {} changes",
-    ),
-}
-"""The same for free reservations. The third form is for a mix of free and paid ones."""
-_WITHOUT_MONEY = (
-    "sign_customer",
-    "sign_provision",
-    "sign_extend",
-    "sign_change",
-    "end",
-    "upload",
-    "free_space",
-    "free_port",
-    "check_backups",
-    "allow_pause",
-    "check_certificate",
-)
-_FOR_NODES = {
-    "nodes_approve": ("has to approve a node", "has to approve {} nodes"),
-    "node_offline": ("has an offline node with running apps", "has {} offline nodes with running apps"),
-    "node_clone": ("has a node that runs on two machines", "has {} nodes that run on two machines"),
-    "node_disk": ("has a node whose disk is nearly full", "has {} nodes whose disks are nearly full"),
-    "node_images": ("has a node with little space for images", "has {} nodes with little space for images"),
-    "node_run": ("has a node whose /run is nearly full", "has {} nodes whose /run is nearly full"),
-    "node_names": ("has a node that finds no names", "has {} nodes that find no names"),
-    "node_firewall": ("has to fix the firewall of a node", "has to fix the firewalls of {} nodes"),
-    "node_certificate": ("has a gateway whose certificate ends soon", "has {} gateways whose certificates end soon"),
-    "node_pool": ("has a node whose pool is nearly full", "has {} nodes whose pools are nearly full"),
-    "node_memory": ("has a node whose memory is nearly full", "has {} nodes whose memory is nearly full"),
-}
-
-
 def _actor(page: PageRequest, actor: AttentionActor) -> Actor:
     """Return a row of the list of people and nodes that have to act."""
     if actor.nodes:
         return _farmer(page, actor)
-    if actor.does not in _DOES:
+    kind = TASK_KINDS[actor.does]
+    if kind.owner == "node":
         location = page.location(actor.who)
         waits = "wait for" if actor.number > 1 else "waits for"
         farmer = f" Farmer: {page.person(location.farmer_tid)}." if location.farmer_tid else ""
@@ -183,11 +117,11 @@ def _actor(page: PageRequest, actor: AttentionActor) -> Actor:
         return Actor("node", name, does, (), note, delay, is_urgent=True, link=link)
     cases = page.cases(actor.reservations[:_MAX_TITLES])
     name = page.person(int(actor.who))
-    one, several = _DOES[actor.does]
-    free = [is_free(case, int(actor.who)) for case in cases] if actor.does in _FREE else []
-    if any(free):
-        one, several, mixed = _FREE[actor.does]
-        several = several if all(free) and actor.number == len(free) else mixed
+    free = [is_free(case, int(actor.who)) for case in cases] if kind.free else []
+    kind = kind.worded(is_free=any(free))
+    one, several = kind.one, kind.several
+    if kind.free and any(free) and not (all(free) and actor.number == len(free)):
+        several = kind.free.mixed
     if actor.does == "look":
         return _failure(page, name, cases[0])
     if actor.does == "end" and any(page.states(case).app is RunState.SUSPENDED for case in cases):
@@ -199,7 +133,7 @@ def _actor(page: PageRequest, actor: AttentionActor) -> Actor:
         link = task_path(cases[0], purpose, page.caller.tid)
         button = "Sign…"
     return Actor(
-        icon="person" if actor.does in _WITHOUT_MONEY or any(free) else "coin",
+        icon="coin" if kind.is_about_money else "person",
         who=name,
         does=one if actor.number == 1 else several.format(actor.number),
         reservations=[(case.reservation.id, _label(page, case)) for case in cases],
@@ -226,17 +160,18 @@ def _failure(page: PageRequest, name: str, case: Case) -> Actor:
     )
     message = one_line(message, _MAX_MESSAGE_LENGTH) or "the node gave no reason"
     link = f"/reservations/{case.reservation.id}"
-    return Actor(kind, name, _DOES["look"][0].format(noun_of(kind), word), (), message, word, is_urgent=True, link=link)
+    does = TASK_KINDS["look"].one.format(noun_of(kind), word)
+    return Actor(kind, name, does, (), message, word, is_urgent=True, link=link)
 
 
 def _farmer(page: PageRequest, actor: AttentionActor) -> Actor:
     """Return the row of a farmer whose nodes are unapproved or offline."""
-    one, several = _FOR_NODES[actor.does]
+    kind = TASK_KINDS[actor.does]
     names = sorted((f"node {page.node(node_id)}" for node_id in actor.nodes[:_MAX_TITLES]), key=natural_key)
     return Actor(
         icon="node",
         who=page.person(int(actor.who)),
-        does=one if actor.number == 1 else several.format(actor.number),
+        does=kind.one if actor.number == 1 else kind.several.format(actor.number),
         reservations=(),
         note=" · ".join(names),
         due=f"offline for {span(actor.silent)}" if actor.silent else "",

@@ -17,7 +17,7 @@ from ....common.words import DAY, HOUR
 from ....drafts import Draft, Part, Publication, Requirements
 from ....engine import Context, id_of
 from ....errors import InputError, NotFound, Problem, WorkloadManagerError
-from ..page._labels import sentence_of
+from ..page._hints import sentence_of
 from ._suggestions import Suggestions
 
 Fields = dict[str, Any]
@@ -136,7 +136,7 @@ class OrderForm(ABC):
         try:
             yield
         except WorkloadManagerError as error:
-            self.errors[name] = sentence_of(error.problems[0].message)
+            self.errors[name] = sentence_of(error.problems[0])
 
     def note(self, error: WorkloadManagerError) -> None:
         """Record the problems of a refused order, each at its field if it has one."""
@@ -171,17 +171,17 @@ class OrderForm(ABC):
         try:
             return number_of(self.once["time"], maximum=10_000, unit=HOUR if self.once["unit"] == "hours" else DAY)
         except InputError as error:
-            self.errors["time"] = sentence_of(error.message)
+            self.errors["time"] = sentence_of(error)
             return 0
 
 
 def at_line(problem: Problem) -> str:
     """Return a problem as a sentence, with its line and key if it comes from a file."""
     if not problem.source:
-        return sentence_of(problem.message)
+        return sentence_of(problem)
     line = f"line {problem.line}" if problem.line else ""
     where = ", ".join(filter(None, (line, problem.path))) or problem.source
-    return sentence_of(f"{where}: {problem.message}")
+    return sentence_of(problem, f"{where}: ")
 
 
 def person_of(context: Context, name: str) -> int:

@@ -10,7 +10,7 @@ from starlette.datastructures import QueryParams
 
 from .... import drafts
 from ....client.web_names import label_from
-from ....errors import InputError, Problem, WorkloadManagerError
+from ....errors import InputError, Problem, WorkloadManagerError, as_warning
 from ....models.manager import Manager
 from ....rules import MAX_NAME, image_form, name_problem
 from ..page._labels import as_typed
@@ -318,7 +318,7 @@ def _warn_of_folder(service: _Container) -> Iterator[str]:
     mountpoints = [path for _, path in service.mounts]
     folder = service.known.folder
     if folder and not service.known.is_on_volume(mountpoints):
-        yield f"Warning: {image} keeps its data in {folder}, where it has no volume."
+        yield as_warning(f"{image} keeps its data in {folder}, where it has no volume.")
     elif not folder and mountpoints == [DATA_FOLDER]:
         yield f"Only what {image} writes to {DATA_FOLDER} is on its volume. Check that it keeps its data there."
 

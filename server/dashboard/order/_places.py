@@ -7,11 +7,11 @@ from functools import reduce
 from typing import NamedTuple
 
 from ....drafts import Route, farms_with_capacity, route_of
-from ....errors import InputError, Unavailable, WorkloadManagerError, split_advice
+from ....errors import InputError, Unavailable, WorkloadManagerError
 from ....models.manager import Manager
 from ....models.replies import FoundNode
 from ....rules import NOTHING, AcceptRule, KnownEntries, Price, Resources, cores_of, prices_of
-from ..page._labels import sentence_of
+from ..page._hints import sentence_of
 from ..page._money import totals_of
 from ..page._site import PageRequest
 from ._form import OrderForm
@@ -178,7 +178,7 @@ class Places:
             "disk": any(sum(part.disks) >= max(free.ssd, free.hdd, 1) for part in form.needs),
         }
         smaller = " and ".join(_SMALLER[resource] for resource in lacking if lacking[resource]) or "smaller sizes"
-        return f"{sentence_of(error.message)} Try {smaller}."
+        return f"{sentence_of(error)} Try {smaller}."
 
     def _lacks_only_capacity(self) -> bool:
         """Return whether the order could be placed if its parts needed no resources."""
@@ -192,8 +192,7 @@ class Places:
 
 def _reason_of(error: WorkloadManagerError) -> str:
     """Return an error as a sentence. `Unavailable` loses its advice, as the page has its own."""
-    message = split_advice(error.message)[0] if isinstance(error, Unavailable) else error.message
-    return sentence_of(message)
+    return sentence_of(error.cause if isinstance(error, Unavailable) else error)
 
 
 def _town_of(farm_id: int, allocations: _Allocations) -> tuple[str, str]:

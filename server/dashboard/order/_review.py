@@ -17,13 +17,14 @@ from ....drafts import Version, compute_payment_deadline, dns_records
 from ....drafts._new_order import add_default_renewal
 from ....drafts.placement._duration import find_default_duration
 from ....drafts.revisions._sharing import check_folders
+from ....errors import Message
 from ....models.manager import Manager
 from ....models.replies import ReservationWithStatus, StatusSite
 from ....rules import Case
 from ....rules.lifecycle._renewing import FOREVER
 from ....rules.money._prices import compute_rates
-from ..page._advice import reword_advice
-from ..page._labels import part_label, sentence_of
+from ..page._hints import sentence_of, word_remark
+from ..page._labels import part_label
 from ..page._money import sum_of
 from ..page._sign_summary import afterwards, keep_in_mind, signing, summary_of, terms_of_order
 from ..page._site import PageData, PageRequest, sign_path
@@ -35,8 +36,6 @@ from ._secrets import without_secrets
 
 _NODE_ID = re.compile(r"(?P<noun>node |gateway )?(?P<id>\w{20,})")
 _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
-_ABOUT_ROUTE = re.compile("so the network is reached through|has another farmer, who has to accept")
-"""The remarks that the rows "Where" and "Afterwards" make needless."""
 
 
 class _Remarks(NamedTuple):
@@ -181,11 +180,12 @@ def _sort_remarks(case: Case, lines: Iterable[str]) -> _Remarks:
     reach = {sentence for options in case.options for sentence in describe_reach(options)}
     remarks = _Remarks([], [], [])
     for line in lines:
-        if line in reach or _ABOUT_ROUTE.search(line):
+        code = Message(line).code
+        if line in reach or code == "route":  # the rows "Where" and "Afterwards" say that
             continue
-        if line.startswith(("Warning: ", "The visitors of ")):
-            remarks.warnings.append(reword_advice(line))
-        elif ": is ignored: " in line:
+        if code == "warning":
+            remarks.warnings.append(line)
+        elif code == "ignored":
             remarks.ignored.append(line)
         else:
             remarks.others.append(line)
@@ -224,8 +224,8 @@ def _worded(page: PageRequest, offer: Offer, remarks: Iterable[str]) -> Iterator
         noun = found["noun"] or ("the node " if found.start() else "The node ")
         return f"{noun}at {page.location(found['id']).farm}"
 
-    for remark in remarks:
-        yield _NODE_ID.sub(name_node, remark).replace("the reservation", "the order")
+    for remark in map(word_remark, remarks):
+        yield Message(_NODE_ID.sub(name_node, remark).replace("the reservation", "the order"), code=remark.code)
 
 
 def _case_of(page: PageRequest, checked: ReservationWithStatus) -> Case:

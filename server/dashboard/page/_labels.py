@@ -5,9 +5,8 @@ from collections import Counter
 from unicodedata import bidirectional
 
 from .... import rules
-from ....common.words import as_sentence, count
+from ....common.words import count
 from ....rules import Case
-from ._advice import reword_advice
 
 _MAX_ID_LENGTH = 14
 _MAX_TITLE_LENGTH = 80
@@ -37,11 +36,6 @@ def name_disk(name: str) -> str:
 def with_volume_names(sentence: str) -> str:
     """Return a sentence about data with the names of `name_disk`."""
     return re.sub(r"\b(volume \S+)\.volume\b", r"\1", sentence)
-
-
-def sentence_of(message: str) -> str:
-    """Return an error message as a sentence for a page. A question keeps its question mark as the only end."""
-    return reword_advice(as_sentence(message).replace("?.", "?"))
 
 
 def number_of_part(status: rules.WorkloadStatus) -> int:

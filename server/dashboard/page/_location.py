@@ -11,7 +11,7 @@ def list_places(page: PageRequest, case: Case, node_ids: Collection[str], *, wit
 
     ``with_ids`` tells nodes without a name apart, as their farmer or an operator needs it.
     """
-    named = page.site.context.names_of(list(node_ids))
+    named = page.site.context.nodes.names_of(list(node_ids))
     relays = _list_relays(case)
     lines = []
     for node_id in sorted(node_ids, key=lambda node_id: node_id in relays):

@@ -2,21 +2,10 @@
 
 from typing import NamedTuple
 
-from ....rules.status._node_warnings import NODE_WARNINGS
+from ....rules.lifecycle._task_kinds import TASK_KINDS
 from ._site import PageRequest
 
-FARMERS_TASKS = frozenset(
-    (
-        "sign_farmer",
-        "sign_extend_paid",
-        "sign_change_paid",
-        "refund",
-        "nodes_approve",
-        "node_offline",
-        "compare_payments",
-        *NODE_WARNINGS,
-    )
-)
+FARMERS_TASKS = frozenset(name for name, kind in TASK_KINDS.items() if kind.owner == "farmer")
 """The tasks that Farm lists. Apps has all others."""
 
 

@@ -38,7 +38,7 @@ def percent_of(part: float, whole: float) -> int:
 def describe_usage(page: PageRequest, case: Case) -> str:
     """Return what an app uses in pools, as ``300 MiB of memory and 2 GiB of disk``; empty if no node has said that."""
     node_ids = [node_id for node_id in list_pool_nodes(case) if not page.offline_for(node_id)]
-    offers = page.site.context.availability_of(node_ids).values() if node_ids else ()
+    offers = page.site.context.nodes.availability_of(node_ids).values() if node_ids else ()
     apps = [app for offer in offers if offer.pool for app in offer.pool.apps]
     own = [app for app in apps if app.reservation_id == case.reservation.id]
     if not own:

@@ -11,8 +11,8 @@ from ....common.words import date, span
 from ....rules import SIGNING, Case, NextAction, Payment, Purpose, WorkloadKind
 from ....rules.money._bills import ACCEPTED_AS_PREPAID
 from ....rules.money._due import is_private
-from ._advice import reword_advice
-from ._labels import contents_of, describe_site, image_of, part_label, present, sentence_of, title_of, variables_of
+from ._hints import sentence_of, word_remark
+from ._labels import contents_of, describe_site, image_of, part_label, present, title_of, variables_of
 from ._location import list_places, warn_of_relays
 from ._money import PAID_DAYS, once_accepted, payments_in, price_rows, without_proposal
 from ._parts import items_of
@@ -109,7 +109,7 @@ def otherwise(page: PageRequest, case: Case) -> tuple[str, Iterable[str]]:
 
 def keep_in_mind(warnings: Sequence[str], remarks: Sequence[str] = ()) -> list[tuple[str, Iterable[str]]]:
     """Return the row "Keep in mind", if there are warnings or remarks."""
-    lines = [*map(sentence_of, warnings), *map(reword_advice, remarks)]
+    lines = [*map(sentence_of, warnings), *map(word_remark, remarks)]
     return [("Keep in mind", lines)] if lines else []
 
 

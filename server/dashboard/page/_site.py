@@ -299,7 +299,7 @@ class PageRequest:
     def nodes(self, node_ids: Sequence[str]) -> Mapping[str, str]:
         """Return the names of nodes by id. Nodes without a name have a short id instead."""
         if unknown := [node_id for node_id in node_ids if node_id not in self._names]:
-            names = self.site.context.names_of(unknown)
+            names = self.site.context.nodes.names_of(unknown)
             self._names |= {node_id: isolated(names.get(node_id) or short(node_id)) for node_id in unknown}
         return self._names
 

@@ -9,7 +9,7 @@ from ....common.words import as_sentence, date, span
 from ....models.replies import AttentionActor
 from ....rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind
 from ....rules.lifecycle._backing_up import describe_long_pause, is_repository_damaged
-from ....rules.status._node_warnings import NODE_WARNINGS
+from ....rules.lifecycle._task_kinds import NODE_WARNINGS, TASK_KINDS
 from ....rules.status._states import RunState
 from ....rules.validation._warnings import warn_of_certificates, warn_of_taken_ports
 from ._labels import line_of, natural_key, part_label, present
@@ -21,33 +21,6 @@ from ._warnings import PageWording
 
 _MAX_TASKS = 20
 """The number of rows. The most urgent tasks come first."""
-TASK_LABELS = {
-    "sign_customer": ("person", "Sign the order", "Sign…"),
-    "sign_provision": ("person", "Agree to the order of {customer}", "Agree…"),
-    "sign_farmer": ("pay", "Confirm the payment of {customer}", "Confirm…"),
-    "pay": ("pay", "Pay {farmers}", "Pay…"),
-    "look": ("container", "Look at what failed", "View…"),
-    "upload": ("container", "Run workloadmanager up, to upload its code", "View…"),
-    "check_backups": ("volume", "Its backup is overdue", "View…"),
-    "check_certificate": ("network", "Its certificate was not renewed", "View…"),
-    "allow_pause": ("volume", "Allow its backups a longer pause", "Change…"),
-    "free_space": ("volume", "A volume is nearly full: make it larger, or delete files", "View…"),
-    "free_port": ("network", "Another program has its port", "View…"),
-    "end": ("clock", "Extend it, or copy your data", "Extend…"),
-    "sign_extend": ("person", "Agree that {customer} uses it longer", "Agree…"),
-    "sign_extend_paid": ("pay", "Confirm the payment of {customer} for more time", "Confirm…"),
-    "sign_change": ("person", "Agree that {customer} changes it", "Agree…"),
-    "sign_change_paid": ("pay", "Confirm the payment of {customer} for more capacity", "Confirm…"),
-    "refund": ("pay", "Return the payment of {customer}", "View…"),
-    "payment_returned": ("pay", "Get your payment back", "View…"),
-}
-"""The icon, the text and the button for each task."""
-FREE_TASK_LABELS = {
-    "sign_farmer": ("person", "Accept the order of {customer}", "Accept…"),
-    "sign_extend_paid": ("person", "Accept that {customer} uses it longer", "Accept…"),
-    "sign_change_paid": ("person", "Accept that {customer} uses more capacity", "Accept…"),
-}
-"""The same for a farmer's tasks if nothing has to be paid."""
 WENT_BACK = "Look at what went back to its earlier revision"
 """The text for the task ``look`` if a workload was reverted and none failed."""
 
@@ -100,7 +73,7 @@ def _machines(page: PageRequest, actor: AttentionActor, _tid: int) -> Iterator[T
             note = f"It gets no orders at {farm} until it is approved."
             yield Task("node", f"Is the node {name} yours?", note, "Approve…", f"{path}/approve", path)
         elif warning := NODE_WARNINGS.get(actor.does):
-            yield Task("node", f"Node {name}: {warning.problem}", warning.advice, "View…", path, path)
+            yield Task("node", f"Node {name}: {warning.title}", warning.advice, "View…", path, path)
         elif actor.does == "compare_payments":
             note = "The server was restored from a backup. Confirm again what only your account shows."
             yield Task("pay", "Compare your payments", note, "View…", "/farm#earnings", "/farm#earnings")
@@ -234,8 +207,8 @@ def _answer(page: PageRequest, case: Case, does: str, tid: int) -> Task:
     customer = page.person(case.reservation.customer_tid)
     confirms = purpose in (*PAYMENTS, Purpose.change_paid)
     is_free = confirms and rules.is_free(case, tid)
-    icon, text, button = (FREE_TASK_LABELS if is_free else TASK_LABELS)[does]
-    head = text.format(customer=customer)
+    kind = TASK_KINDS[does].worded(is_free=is_free)
+    icon, head, button = kind.icon, kind.title.format(customer=customer), kind.button
     payments = payments_in(page, case, farmer=tid if confirms or does == "refund" else 0)
     if purpose is None:
         note = ", ".join(filter(None, (name, sum_of(payments, "owed"))))

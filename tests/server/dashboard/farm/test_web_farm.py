@@ -10,7 +10,7 @@ from support.option_orders import order
 from support.world import NOW, OPERATOR, World, key_of
 
 from workloadmanager.cli import main
-from workloadmanager.rules.status._node_warnings import NODE_WARNINGS
+from workloadmanager.rules.lifecycle._task_kinds import NODE_WARNINGS
 
 from ..conftest import Page, looking
 
