@@ -47,15 +47,15 @@ class SetWorkloadResult(ReportingCall):
         size = len(result.message.encode()) + len(result.data_json.encode())
         too_large = rules.check_document_size(size, self._context.settings, what="the result", path="result")
         InputError.raise_if_any(too_large)
-        report = rules.Report(int(result.state), result.message, result.data_json, result.signature or None)
+        report = rules.SignedReport(int(result.state), result.message, result.data_json, result.signature or None)
         case, node_id = self._find_reporter(gwid, node_id, path="global_workload_id", report=report)
-        if node_id in case.terms.lost:
+        if node_id in case.terms.lost_nodes:
             self._note_return(case, node_id, result)
         cause = self._by(node_id)
         event = rules.ResultReported(gwid.workload_id, node_id, result, cause.now)
         return self._change(gwid.reservation_id, event, cause, self._state)
 
-    def _note_return(self, case: rules.Case, node_id: str, result: rules.Result) -> None:
+    def _note_return(self, case: rules.ReservationState, node_id: str, result: rules.Result) -> None:
         """Note that a lost node reports. A stored result proves nothing, as anybody can send it again."""
         is_new = all(stored.signature != result.signature for stored in case.reservation.results)
         is_proved = self._caller.role is Role.node or (is_new and self._context.node_key_of(node_id) is not None)

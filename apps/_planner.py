@@ -31,7 +31,7 @@ _ACTIONS = {
 
 
 @dataclass(frozen=True)
-class Consent:
+class DataLossConsent:
     """The data that a customer gives up, as in ``--hide-data`` and ``--delete-data``."""
 
     hide_data: Sequence[str] = ()
@@ -50,7 +50,7 @@ class Planner:
     base: drafts.RevisionBase
     now: int
     customer: drafts.Customer | None = None
-    consent: Consent = field(default_factory=Consent)
+    consent: DataLossConsent = field(default_factory=DataLossConsent)
     uploading: Collection[str] = ()  # the services whose uploads the operation brings to the node itself
 
     def plan(self, change: drafts.Change, reason: str = "") -> ChangePlan:
@@ -168,9 +168,9 @@ class Planner:
             change = drafts.add_review(self.manager, change)
         return self.plan(change)
 
-    def _draft_project(self, project: drafts.Project, digest_key: bytes = b"") -> drafts.App:
+    def _draft_project(self, project: drafts.Project, digest_key: bytes = b"") -> drafts.AppDefinition:
         sources = drafts.Sources(digest_key=digest_key)
-        return drafts.App(self.manager, project, "", self.now, sources, self.base.current.name or "app", "")
+        return drafts.AppDefinition(self.manager, project, "", self.now, sources, self.base.current.name or "app", "")
 
     def plan_rollback(self, to: int, sources: drafts.Sources | None = None) -> ChangePlan:
         """Plan to run the containers of an earlier revision again; for 0, of the last one that ran completely."""
@@ -198,7 +198,7 @@ class Planner:
         """Plan to take a device out of the network of the app."""
         return self.plan(drafts.remove_device(self.manager, self.base, public_key, self.now))
 
-    def plan_backups(self, backups: drafts.Backups | None, store: drafts.BackupStore | None = None) -> ChangePlan:
+    def plan_backups(self, backups: drafts.BackupConfig | None, store: drafts.BackupStore | None = None) -> ChangePlan:
         """Plan to change the backups of the app, or for None to turn them off.
 
         If their ``store`` lacks the login of the repository, this returns the store's plan, which has to come first.
@@ -251,9 +251,9 @@ class Planner:
         return self.plan(change)
 
 
-def make_planner(context: Context, base: drafts.RevisionBase, consent: Consent | None = None) -> Planner:
+def make_planner(context: Context, base: drafts.RevisionBase, consent: DataLossConsent | None = None) -> Planner:
     """Return the planner of an operation that has the customer's key."""
-    return Planner(context.manager, base, context.now, context.customer, consent or Consent())
+    return Planner(context.manager, base, context.now, context.customer, consent or DataLossConsent())
 
 
 def _summarize(change: drafts.Change, reason: str) -> str:

@@ -24,7 +24,7 @@ _STATES = {"ok": "running", "error": "failed", "pending": "waiting for its node"
 _BUSY = ("waiting", "pending", "late")
 
 
-class Line(NamedTuple):
+class ProgressLine(NamedTuple):
     """The progress of a workload on one node."""
 
     label: str
@@ -42,7 +42,7 @@ class Line(NamedTuple):
         return self.message or _STATES.get(self.status, self.status)
 
 
-class Tracker:
+class ProgressTracker:
     """Follows the status of a reservation. With ``only``, it leaves out the services with other global ids.
 
     With a ``manager``, it looks up whether an update may go on without a snapshot, before it says so.
@@ -56,7 +56,7 @@ class Tracker:
 
     def __init__(self, only: Collection[str] = (), manager: Manager | None = None) -> None:
         self.summary = ""
-        self.lines: list[Line] = []
+        self.lines: list[ProgressLine] = []
         self.retries: list[str] = []
         self.is_watched = False
         self._only = only
@@ -94,7 +94,7 @@ class Tracker:
                 seconds = self._count_seconds(workload)
                 status = summarize_workload(workload)
                 label = app.name_workload(label_workload(workload))
-                self.lines.append(Line(label, workload.node_id, status, message, seconds))
+                self.lines.append(ProgressLine(label, workload.node_id, status, message, seconds))
         reasons = dict.fromkeys(site.message for site in reply.status.sites if site.status == "error")
         self.retries = [f"The gateway retries: {reason}" for reason in reasons]
         if self._unsaved_revision != reply.status.revision and self.has_waited and lacks_snapshot(reply):
@@ -104,7 +104,7 @@ class Tracker:
         late = [workload for workload in reply.status.workloads if refine_status(workload) == "late"]
         self.retries += advise_on_updates(reply.status.name, late, reply.reservation.results).lines
 
-    def take_new_lines(self) -> list[Line]:
+    def take_new_lines(self) -> list[ProgressLine]:
         """Return the lines that have changed since they were last returned. More bytes count only now and then.
 
         There are none until a node says what it does: what runs at once needs no progress.
@@ -142,7 +142,7 @@ class Tracker:
         return int(ended - self._began.get(key, ended))
 
 
-Display = Callable[[Tracker], AbstractContextManager[Callable[[], None]]]
+Display = Callable[[ProgressTracker], AbstractContextManager[Callable[[], None]]]
 """Is entered for each wait. It yields the function that shows the tracker after each poll."""
 
 
@@ -151,7 +151,7 @@ def report_progress(on_event: OnEvent) -> Display:
     return lambda tracker: nullcontext(partial(_send_changes, tracker, on_event))
 
 
-def _send_changes(tracker: Tracker, on_event: OnEvent) -> None:
+def _send_changes(tracker: ProgressTracker, on_event: OnEvent) -> None:
     for line in tracker.take_new_lines():
         text = f"{line.label}: {line.text}"
         if line.seconds:

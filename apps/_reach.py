@@ -9,7 +9,7 @@ import msgspec
 
 from .. import drafts
 from ..client.status._reach import describe_reach
-from ..drafts.placement._neighbours import Member, list_members, list_neighbours
+from ..drafts.placement._neighbours import PlacedService, list_members, list_neighbours
 from ..errors import Conflict, Hint, Message, as_warning, printable
 from ..models.manager import Manager
 from ..models.node_lookup import look_up_nodes
@@ -63,24 +63,26 @@ def review_leaving(manager: Manager, app: ReservationWithStatus) -> list[str]:
     return list(_describe_losses(members, (), neighbours))
 
 
-def _list_services(version: drafts.Version) -> list[Member]:
+def _list_services(version: drafts.Version) -> list[PlacedService]:
     return [
-        Member(service.fields["node_id"], msgspec.convert(service.options, WorkloadOptions))
+        PlacedService(service.fields["node_id"], msgspec.convert(service.options, WorkloadOptions))
         for service in version.services.values()
     ]
 
 
-def _find_neighbours(manager: Manager, tid: int, own: Sequence[Member], name: str, own_id: int = 0) -> list[Member]:
+def _find_neighbours(
+    manager: Manager, tid: int, own: Sequence[PlacedService], name: str, own_id: int = 0
+) -> list[PlacedService]:
     if not any(member.options.ports or member.options.shared_networks for member in own):
         return []
     return list_neighbours(drafts.list_reservations(manager, tid).entries, name, own_id)
 
 
-def _holds_ports(member: Member) -> bool:
+def _holds_ports(member: PlacedService) -> bool:
     return not (member.options.stopped or member.has_failed)
 
 
-def _check_ports(manager: Manager, services: Sequence[Member], neighbours: Sequence[Member]) -> list[str]:
+def _check_ports(manager: Manager, services: Sequence[PlacedService], neighbours: Sequence[PlacedService]) -> list[str]:
     """Refuse a port that the node or another app has. Return a warning for one that a stopped app will need."""
     _refuse_node_ports(manager, [service for service in services if service.options.ports])
     warnings = list[str]()
@@ -96,7 +98,7 @@ def _check_ports(manager: Manager, services: Sequence[Member], neighbours: Seque
     return warnings
 
 
-def _refuse_node_ports(manager: Manager, services: Sequence[Member]) -> None:
+def _refuse_node_ports(manager: Manager, services: Sequence[PlacedService]) -> None:
     for node in look_up_nodes(manager, (service.node_id for service in services)).values():
         uses = {f"{node.ssh_port}/tcp": ("the SSH of its node", f"give the node another --ssh-port, or {_OTHER_PORT}")}
         if node.gateway:
@@ -109,18 +111,20 @@ def _refuse_node_ports(manager: Manager, services: Sequence[Member]) -> None:
                 raise _refuse_port(service, min(taken), *uses[min(taken)])
 
 
-def _refuse_port(service: Member, port: str, holder: str, advice: str) -> Conflict:
+def _refuse_port(service: PlacedService, port: str, holder: str, advice: str) -> Conflict:
     return Conflict(Message(f"{service.options.name} cannot open {port}, as {holder} has it", advice))
 
 
-def _describe_services(services: Sequence[Member], neighbours: Sequence[Member]) -> Iterator[str]:
+def _describe_services(services: Sequence[PlacedService], neighbours: Sequence[PlacedService]) -> Iterator[str]:
     for service in services:
         yield from describe_reach(service.options)
     for network in _list_networks(services):
         yield from map(printable, _describe_network(network, services, neighbours))
 
 
-def _describe_network(network: str, services: Sequence[Member], neighbours: Sequence[Member]) -> Iterator[str]:
+def _describe_network(
+    network: str, services: Sequence[PlacedService], neighbours: Sequence[PlacedService]
+) -> Iterator[str]:
     """Yield whom an app meets in a network, whom it does not, and which names are ambiguous."""
     near = _select_near(network, services, neighbours)
     far = [member for member in neighbours if network in member.options.shared_networks and member not in near]
@@ -143,7 +147,7 @@ def _describe_network(network: str, services: Sequence[Member], neighbours: Sequ
         yield as_warning(f"in the network {network}, {name} is also a name in {rivals}. {rule}.")
 
 
-def _warn_of_short_names(network: str, neighbours: Sequence[Member]) -> Iterator[str]:
+def _warn_of_short_names(network: str, neighbours: Sequence[PlacedService]) -> Iterator[str]:
     """Yield a warning if Compose would call a network of another app so, and that app has joined it by its key."""
     joined = {(member.project, name) for member in neighbours for name in member.options.shared_networks}
     for project, name in sorted(joined):
@@ -152,7 +156,9 @@ def _warn_of_short_names(network: str, neighbours: Sequence[Member]) -> Iterator
             yield as_warning(t"{project} is in the network {name}, and not in {network}. {again} with {join}.")
 
 
-def _describe_losses(before: Sequence[Member], after: Sequence[Member], neighbours: Sequence[Member]) -> Iterator[str]:
+def _describe_losses(
+    before: Sequence[PlacedService], after: Sequence[PlacedService], neighbours: Sequence[PlacedService]
+) -> Iterator[str]:
     """Yield who no longer reaches an app, and who inherits the names that it gives up."""
     for network in _list_networks(before):
         near = _select_near(network, before, neighbours)
@@ -164,23 +170,25 @@ def _describe_losses(before: Sequence[Member], after: Sequence[Member], neighbou
                 yield as_warning(f"in the network {network}, the name {name} then leads to {heirs}.")
 
 
-def _list_networks(members: Iterable[Member]) -> list[str]:
+def _list_networks(members: Iterable[PlacedService]) -> list[str]:
     return sorted({network for member in members for network in member.options.shared_networks})
 
 
-def _list_names(network: str, members: Iterable[Member]) -> set[str]:
+def _list_names(network: str, members: Iterable[PlacedService]) -> set[str]:
     return {name for member in members for name in member.options.shared_networks.get(network, ())}
 
 
-def _select_named(network: str, name: str, members: Iterable[Member]) -> list[Member]:
+def _select_named(network: str, name: str, members: Iterable[PlacedService]) -> list[PlacedService]:
     return [member for member in members if name in member.options.shared_networks[network]]
 
 
-def _select_near(network: str, own: Iterable[Member], neighbours: Iterable[Member]) -> list[Member]:
+def _select_near(
+    network: str, own: Iterable[PlacedService], neighbours: Iterable[PlacedService]
+) -> list[PlacedService]:
     """Return the neighbours that some services meet in a network."""
     node_ids = {member.node_id for member in own if network in member.options.shared_networks}
     return [member for member in neighbours if member.node_id in node_ids and network in member.options.shared_networks]
 
 
-def _name_apps(members: Iterable[Member], conjunction: str = "and") -> str:
+def _name_apps(members: Iterable[PlacedService], conjunction: str = "and") -> str:
     return f" {conjunction} ".join(sorted({member.app for member in members}))

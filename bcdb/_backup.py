@@ -30,7 +30,7 @@ _CHUNK_SIZE = 1024 * 1024
 
 
 class Backup(msgspec.Struct, frozen=True, kw_only=True):
-    """The metadata of a backup."""
+    """The metadata of a backup of a store."""
 
     layout: int  # the layout of the store
     made: int  # when it was made, in Unix time
@@ -46,7 +46,7 @@ class Backup(msgspec.Struct, frozen=True, kw_only=True):
 
 
 @dataclass(frozen=True, slots=True)
-class Contents:
+class StoreContents:
     """The contents of a store: the numbers of reservations and documents, and the highest reservation id or 0."""
 
     reservations: int
@@ -54,7 +54,7 @@ class Contents:
     last_id: int
 
 
-class Pruned(NamedTuple):
+class PruneResult(NamedTuple):
     """What `prune_backups` did."""
 
     deleted: list[Path]
@@ -124,7 +124,7 @@ def verify_pages(directory: Path) -> None:
         )
 
 
-def read_copy(directory: Path, progress: Progress | None = None, *, checks: bool) -> tuple[int, Contents]:
+def read_copy(directory: Path, progress: Progress | None = None, *, checks: bool) -> tuple[int, StoreContents]:
     """Return the layout and contents of a closed store. ``checks`` verifies its pages and indexes.
 
     Indexes of earlier layouts are not checked.
@@ -138,7 +138,7 @@ def read_copy(directory: Path, progress: Progress | None = None, *, checks: bool
             if checks and layout == LAYOUT:
                 refuse_problems(check_tables(view, TablesReader(view), progress))
             last_id = keys.number(view.last(RESERVATIONS) or b"")
-            return layout, Contents(view.count(RESERVATIONS), view.count(DOCUMENTS), last_id)
+            return layout, StoreContents(view.count(RESERVATIONS), view.count(DOCUMENTS), last_id)
 
 
 def refuse_problems(problems: list[str]) -> None:
@@ -169,7 +169,7 @@ def read_backup(source: Path) -> Backup:
     return backup
 
 
-def prune_backups(newest: Path, others: Iterable[Path], keep: int) -> Pruned:
+def prune_backups(newest: Path, others: Iterable[Path], keep: int) -> PruneResult:
     """Delete old backups of the same store as ``newest``, until ``keep`` are left, including ``newest``.
 
     ``others`` are the candidates, newest first. A folder that also contains other files is kept.
@@ -191,7 +191,7 @@ def prune_backups(newest: Path, others: Iterable[Path], keep: int) -> Pruned:
             folder.rmdir()
         except OSError as error:
             raise Unavailable(f"{newest} is made, but {folder} cannot be deleted: {error.strerror}") from error
-    return Pruned(own[keep - 1 :], unnamed)
+    return PruneResult(own[keep - 1 :], unnamed)
 
 
 def newest_backup(folders: Sequence[Path]) -> Path:

@@ -40,7 +40,7 @@ _BATCH_SIZE = 200  # how many differences are written in one change
 _encode_sorted = msgspec.msgpack.Encoder(order="deterministic").encode
 
 
-class Copy(NamedTuple):
+class CopyResult(NamedTuple):
     """The result of copying a store: entries of the source, and entries written to or removed from the target."""
 
     entries: int
@@ -74,7 +74,7 @@ class _Comparison:
     is_ahead: bool = False  # whether the target has something that no earlier state of the source can have had
 
 
-def copy_store(source: Store, target: Store, progress: Progress | None = None, *, replace: bool = False) -> Copy:
+def copy_store(source: Store, target: Store, progress: Progress | None = None, *, replace: bool = False) -> CopyResult:
     """Copy a store to another one, as it was when the copy began.
 
     Only differences are written: copy once while the source is in use, and again after its last change, which is fast.
@@ -94,11 +94,13 @@ def copy_store(source: Store, target: Store, progress: Progress | None = None, *
                 raise Conflict(refusal)
             pairs = _pair_entries(ours, theirs, progress) if comparison.differs else iter(())
             try:
-                return Copy(total, _write_differences(target, pairs, origin, comparison.checksum, is_own=not refusal))
+                return CopyResult(
+                    total, _write_differences(target, pairs, origin, comparison.checksum, is_own=not refusal)
+                )
             except Conflict:
                 pass  # the differences cannot be written one after another
         _rewrite(target, ours, origin, progress, replace=replace)
-        return Copy(total, total)
+        return CopyResult(total, total)
 
 
 def _read_copy_mark(view: View) -> _CopyMark:

@@ -18,7 +18,7 @@ from ._open import import_postgres
 from ._refusals import read_refusals
 from .tables._check import check_sample, check_tables
 from .tables._reader import TablesReader
-from .tables._records import Progress, Promise
+from .tables._records import DurabilityGuarantee, Progress
 from .tables._view import DOCUMENTS, RESERVATIONS, View
 
 _MAX_FULL_CHECK = 50_000  # documents; in larger stores, only a sample is checked
@@ -26,7 +26,7 @@ _MAX_VERIFIED_SIZE = 256 * 1024**2  # the largest file whose pages are verified 
 _SAMPLE_SIZE = 2_000
 
 
-class Recognised(NamedTuple):
+class StoreFormat(NamedTuple):
     """The layout of a store, and whether every page of its file was verified."""
 
     layout: str
@@ -40,7 +40,7 @@ class OldReader(NamedTuple):
     behind: int
 
 
-class OldWork(NamedTuple):
+class OldestQueuedWorkload(NamedTuple):
     """The first row of a node's queue, with the last history entry of its reservation, or b""."""
 
     node_id: str
@@ -50,7 +50,7 @@ class OldWork(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Examined:
+class StoreCheck:
     """The result of examining a store of any kind."""
 
     problems: tuple[str, ...] = ()  # a message for each inconsistency
@@ -60,12 +60,12 @@ class Examined:
     overdue: int = 0  # how many deadlines have passed
     oldest_deadline: int = 0  # the earliest of them, in Unix time; 0 if there is none
     clock_gap: int = 0  # how many seconds the clock is ahead of the time that deadlines follow
-    work: tuple[OldWork, ...] = ()  # the first row of each node's queue
+    work: tuple[OldestQueuedWorkload, ...] = ()  # the first row of each node's queue
     refusals: tuple[tuple[str, int], ...] = ()  # the services that have refused their latest notification, and when
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Examination(Examined):
+class DiskStoreCheck(StoreCheck):
     """The result of examining a store on disk."""
 
     size: int  # of its data file, in bytes
@@ -79,16 +79,16 @@ class Examination(Examined):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class DatabaseExamination(Examined):
+class DatabaseCheck(StoreCheck):
     """The result of examining a store in a database. For another layout, only the layout and the promises are set."""
 
     layout: int  # the version of its tables; 0 if there are none
     newest: int  # the version that this package reads and writes
-    promises: tuple[Promise, ...]  # the durability that the settings of the database guarantee
+    promises: tuple[DurabilityGuarantee, ...]  # the durability that the settings of the database guarantee
     connections: int = 0  # how many connections of servers are open; 0 if unknown
 
 
-def recognise_store(path: str | Path, *, full: bool | None = False) -> Recognised:
+def recognise_store(path: str | Path, *, full: bool | None = False) -> StoreFormat:
     """Return the layout of a store, without changing it.
 
     If no process has it open, the pages of its file are verified first, as LMDB can crash on a damaged page. Large
@@ -100,12 +100,12 @@ def recognise_store(path: str | Path, *, full: bool | None = False) -> Recognise
         if pages:
             verify_pages(directory)
         with opened(directory, reading=True) as tables:
-            return Recognised(read_layout(tables), pages)
+            return StoreFormat(read_layout(tables), pages)
 
 
 def examine_store(
     path: str | Path, *, full: bool = False, now: int | None = None, progress: Progress | None = None
-) -> Examination:
+) -> DiskStoreCheck:
     """Examine a store of the current layout. Other processes can keep using it.
 
     In a large store, only a sample is checked unless ``full`` is set. ``now`` is Unix time, by default the system's.
@@ -121,7 +121,7 @@ def examine_store(
         seen = [OldReader(int(columns[0]), last - int(columns[-1])) for columns in lines if columns[-1].isdecimal()]
         with LmdbView(tables) as view:
             reader = TablesReader(view)
-            return Examination(
+            return DiskStoreCheck(
                 size=(directory / DATA_FILE).stat().st_size,
                 in_use=size.in_use,
                 map_size=size.most,
@@ -138,13 +138,13 @@ def examine_store(
 
 def examine_database(
     url: str, *, full: bool = False, now: int | None = None, progress: Progress | None = None
-) -> DatabaseExamination:
+) -> DatabaseCheck:
     """Examine a store in a database, as `examine_store` does. Servers can keep using it."""
     database = import_postgres()
     with database.examining(url) as (fields, view):
         if view is not None:
             fields.update(_examined(view, database.PostgresReader(view), full=full, now=now, progress=progress))
-        return DatabaseExamination(**fields)
+        return DatabaseCheck(**fields)
 
 
 def is_in_use(location: str | Path) -> bool:
@@ -164,7 +164,7 @@ def is_in_use(location: str | Path) -> bool:
 def _examined(
     view: View, reader: TablesReader, *, full: bool, now: int | None, progress: Progress | None
 ) -> dict[str, Any]:
-    """Return the fields of `Examined`."""
+    """Return the fields of `StoreCheck`."""
     documents = view.count(RESERVATIONS) + view.count(DOCUMENTS)
     if full or documents <= _MAX_FULL_CHECK:
         looked_at = documents
@@ -183,5 +183,7 @@ def _examined(
         "oldest_deadline": reader.next_deadline() if overdue else 0,
         "clock_gap": gap,
         "refusals": read_refusals(reader),
-        "work": tuple(OldWork(*row, b"".join(deque(reader.history(row[1]), maxlen=1))) for row in reader.queues()),
+        "work": tuple(
+            OldestQueuedWorkload(*row, b"".join(deque(reader.history(row[1]), maxlen=1))) for row in reader.queues()
+        ),
     }

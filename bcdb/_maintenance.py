@@ -12,7 +12,7 @@ from ..common.paths import path_exists
 from ..common.private_files import new_private_file
 from ..common.words import count
 from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
-from ._backup import Backup, Contents, backed_up, copy_backup, is_backup, read_copy, refuse_problems
+from ._backup import Backup, StoreContents, backed_up, copy_backup, is_backup, read_copy, refuse_problems
 from ._files import (
     DATA_FILE,
     METADATA_FILE,
@@ -30,12 +30,12 @@ from ._restored import mark_restored
 from .tables._archive import count_entries
 from .tables._check import check_tables
 from .tables._reader import TablesReader
-from .tables._records import Progress, Upgraded
+from .tables._records import Progress, UpgradeResult
 from .tables._view import INDEX, TABLES
 
 
 @dataclass(frozen=True, slots=True)
-class Compacted:
+class CompactionResult:
     """The result of compacting a store: the size of its file before and after, in bytes."""
 
     before: int
@@ -57,7 +57,7 @@ def back_up_store(
         return made
 
 
-class Readable(NamedTuple):
+class ReadableStore(NamedTuple):
     """Where a store can be opened without a change of its layout."""
 
     location: str | Path
@@ -65,7 +65,7 @@ class Readable(NamedTuple):
 
 
 @contextmanager
-def keeping_layout(path: str | Path) -> Iterator[Readable]:
+def keeping_layout(path: str | Path) -> Iterator[ReadableStore]:
     """Yield where a program that only reads opens a store: its own path, or a temporary copy that is upgraded.
 
     Raises:
@@ -75,7 +75,7 @@ def keeping_layout(path: str | Path) -> Iterator[Readable]:
         import_postgres().require_tables(str(path))
     layout = find_earlier_layout(path)
     if not layout:
-        yield Readable(path)
+        yield ReadableStore(path)
         return
     with TemporaryDirectory(prefix="bcdb-") as name:
         copy = Path(name, "store")
@@ -83,12 +83,12 @@ def keeping_layout(path: str | Path) -> Iterator[Readable]:
         (copy / METADATA_FILE).unlink()
         with open_exclusively(copy) as (tables, _):
             upgrade_tables(tables)
-        yield Readable(copy, layout)
+        yield ReadableStore(copy, layout)
 
 
 def restore_store(
     source: str | Path, target: str | Path, progress: Progress | None = None, *, replace: bool = False
-) -> Contents:
+) -> StoreContents:
     """Make a new store from a backup or an archive, and check it.
 
     A store at ``target`` is a `Conflict`, unless ``replace`` is set. Then no process may have it open, and it stays
@@ -143,7 +143,7 @@ def _describe_entries(path: Path) -> str:
     return "all that it holds"
 
 
-def compact_store(path: str | Path, progress: Progress | None = None) -> Compacted:
+def compact_store(path: str | Path, progress: Progress | None = None) -> CompactionResult:
     """Shrink the file of a store to the size of its contents.
 
     No process may have it open; a process that opens it meanwhile waits. The disk needs space for both files. The new
@@ -160,12 +160,14 @@ def compact_store(path: str | Path, progress: Progress | None = None) -> Compact
         after = made.stat().st_size
         if after >= before:
             made.unlink()
-            return Compacted(before, before)
+            return CompactionResult(before, before)
         read_copy(folder, progress, checks=True)
-        return Compacted(before, after)
+        return CompactionResult(before, after)
 
 
-def upgrade_store(path: str | Path, *, keep: str | Path | None = None, progress: Progress | None = None) -> Upgraded:
+def upgrade_store(
+    path: str | Path, *, keep: str | Path | None = None, progress: Progress | None = None
+) -> UpgradeResult:
     """Upgrade a store to the current layout in one transaction, and check it before the commit.
 
     No process may have it open. ``keep`` is a new folder for a backup of the old version. Opening a store on disk also
@@ -175,11 +177,11 @@ def upgrade_store(path: str | Path, *, keep: str | Path | None = None, progress:
         if keep is not None:
             raise InputError("back up a database with PostgreSQL's own tools: pg_dump, or a backup of its machine")
         database = import_postgres()
-        return Upgraded(database.prepare(database.Connections(str(path)), upgrade=True), database.LAYOUT)
+        return UpgradeResult(database.prepare(database.Connections(str(path)), upgrade=True), database.LAYOUT)
     directory = closed_store(path)
     with open_exclusively(directory) as (tables, before), ExitStack() as backup:
         if before == LAYOUT:
-            return Upgraded(before, LAYOUT)
+            return UpgradeResult(before, LAYOUT)
         if keep is not None:
             backup.enter_context(backed_up(tables, Path(keep), progress=progress))
 
@@ -188,4 +190,4 @@ def upgrade_store(path: str | Path, *, keep: str | Path | None = None, progress:
             backup.close()  # renames the backup into place
 
         upgrade_tables(tables, progress, before_commit)
-        return Upgraded(before, LAYOUT)
+        return UpgradeResult(before, LAYOUT)

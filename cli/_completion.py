@@ -33,8 +33,8 @@ type Items = Iterable[tuple[str, str]]
 """Completions, each with a description that may be empty."""
 
 
-class Line(NamedTuple):
-    """The typed line: its complete words, the partial last word, and the length of the prefix that bash keeps."""
+class CompletionLine(NamedTuple):
+    """The line that a shell wants completed: its whole words, the partial last one, and the prefix that bash keeps."""
 
     words: list[str]
     last: str
@@ -44,7 +44,7 @@ class Line(NamedTuple):
 
 def answer(program: Group, asked: str) -> int:
     """Write the completions for a shell, and return the exit status. Errors are never shown."""
-    line = Line([], "")
+    line = CompletionLine([], "")
     found = None
     with suppress(Exception), redirect_stderr(io.StringIO()):  # an error would spoil the line that is being typed
         line = _bash_line() if asked == "complete_bash" else _split(os.environ["_TYPER_COMPLETE_ARGS"])
@@ -57,16 +57,18 @@ def answer(program: Group, asked: str) -> int:
     return 0
 
 
-def _split(text: str) -> Line:
+def _split(text: str) -> CompletionLine:
     """Split an unfinished line into words; the last one may be empty or have an open quote."""
     for quote in ("", '"', "'"):
         with suppress(ValueError):
             *words, last = shlex.split(f"{text}\0{quote}")
-            return Line([os.path.expandvars(word) for word in words[1:]], last.removesuffix("\0"), quote=quote)
-    return Line([], "")
+            return CompletionLine(
+                [os.path.expandvars(word) for word in words[1:]], last.removesuffix("\0"), quote=quote
+            )
+    return CompletionLine([], "")
 
 
-def _bash_line() -> Line:
+def _bash_line() -> CompletionLine:
     """Join the words that bash splits at colons and equals signs; it replaces only the last part of them."""
     parts = os.environ["COMP_WORDS"].split("\n")[: int(os.environ["COMP_CWORD"]) + 1]
     words: list[str] = []
@@ -79,7 +81,7 @@ def _bash_line() -> Line:
     return _split(" ".join(words))._replace(kept=kept)
 
 
-def _following(program: Group, line: Line) -> Items | None:
+def _following(program: Group, line: CompletionLine) -> Items | None:
     """Return the completions of the last word; None for files."""
     parts = (word.split("=", 1) if word.startswith("--") else [word] for word in (*line.words, line.last))
     *words, last = chain.from_iterable(parts)
@@ -196,7 +198,7 @@ LIVE: Mapping[str, Callable[[Manager], Items]] = {
 FILES = frozenset({"FILE", "FILE|APP|SERVICE...", "FILE|SERVICE...", "PATH", "DIR", "FOLDER", "FROM", "TO", "BACKUP"})
 
 
-def _for_bash(line: Line, found: Mapping[str, str] | None) -> str:
+def _for_bash(line: CompletionLine, found: Mapping[str, str] | None) -> str:
     r"""Return a line for each value, escaped for bash; without any, bash completes files."""
     values = [each[line.kept :] for each in found or ()]
     if line.quote == "'":
@@ -207,7 +209,7 @@ def _for_bash(line: Line, found: Mapping[str, str] | None) -> str:
     return "".join(f"{value}{line.quote}\n" for value in values)
 
 
-def _for_zsh(_: Line, found: Mapping[str, str] | None) -> str:
+def _for_zsh(_: CompletionLine, found: Mapping[str, str] | None) -> str:
     """Return the command that zsh runs. The names in it are escaped, as other people may have chosen them."""
     if found is None:
         return "compset -P '--*='; _files"
@@ -220,7 +222,7 @@ def _quoted(text: str) -> str:
     return "$'" + re.sub(r"[^\w]", lambda each: "".join(f"\\x{byte:02x}" for byte in each[0].encode()), text) + "'"
 
 
-WRITERS: Mapping[str, Callable[[Line, Mapping[str, str] | None], str]] = {
+WRITERS: Mapping[str, Callable[[CompletionLine, Mapping[str, str] | None], str]] = {
     "complete_bash": _for_bash,
     "complete_zsh": _for_zsh,
     "complete_fish": lambda _, found: "".join(f"{value}\t{about}\n" for value, about in (found or {}).items()),

@@ -15,7 +15,7 @@ KEY_VARIABLE = "WORKLOADMANAGER_KEY"
 CONNECT_TIMEOUT = 10  # seconds
 
 
-class Login(NamedTuple):
+class LoginOptions(NamedTuple):
     """The options of a command that say where it logs in, and as whom."""
 
     server: str

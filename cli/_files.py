@@ -73,7 +73,7 @@ def open_output(file: str) -> Iterator[BinaryIO]:
         raise
 
 
-class Grid(TypedDict):
+class SavedLogin(TypedDict):
     """A server and a login there, by the names of the shared options."""
 
     connect: str
@@ -82,15 +82,15 @@ class Grid(TypedDict):
     identity: NotRequired[str]  # the role as the server names it, with an id, which outlasts a change of name
 
 
-class Logins(TypedDict):
+class SavedLogins(TypedDict):
     """The content of the file of logins."""
 
     current: str  # the name of the grid that commands use; empty if they use the store
-    grids: dict[str, Grid]
+    grids: dict[str, SavedLogin]
     key_chain: NotRequired[list[str]]  # the public keys whose passphrases are in the system's key chain
 
 
-def read_logins(path: Path) -> Logins:
+def read_logins(path: Path) -> SavedLogins:
     """Return the stored logins. A broken file is refused: without it, commands would use another grid."""
     try:
         text = read_private(path)
@@ -99,7 +99,7 @@ def read_logins(path: Path) -> Logins:
     import msgspec  # slow to load
 
     try:
-        logins = msgspec.json.decode(text, type=Logins)
+        logins = msgspec.json.decode(text, type=SavedLogins)
         if logins["current"] not in ("", *logins["grids"]):
             raise ValueError(f"it has no login {logins['current']!r}")
     except (msgspec.DecodeError, ValueError) as error:
@@ -108,7 +108,7 @@ def read_logins(path: Path) -> Logins:
     return logins
 
 
-def write_logins(path: Path, logins: Logins) -> None:
+def write_logins(path: Path, logins: SavedLogins) -> None:
     """Store the logins."""
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     replace_private_file(path, json_file(logins))

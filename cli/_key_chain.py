@@ -1,6 +1,6 @@
 """Keeps the passphrases of logins in the system's key chain, by the public keys that they open.
 
-The file of logins lists these keys. So nobody who has not agreed is ever asked to unlock her key chain.
+The file of logins lists these keys. So nobody who has not agreed is ever asked to unlock a key chain.
 """
 
 from __future__ import annotations
@@ -97,7 +97,7 @@ class KeyChain:
             return file.open(given)
         recalled = _recall(file.public_key) if file.public_key in self.list_kept() else None
         if recalled:
-            with suppress(PermissionDenied):  # she has changed it since
+            with suppress(PermissionDenied):  # the user has changed it since
                 return file.open(recalled)
         passphrase = ask_passphrase(name)
         key = file.open(passphrase)
@@ -143,7 +143,7 @@ def _require_backend() -> KeyringBackend:
 def _find_backend() -> KeyringBackend | None:
     import keyring  # slow to load
 
-    with suppress(RuntimeError, ImportError):  # her settings name one that does not work here
+    with suppress(RuntimeError, ImportError):  # the user's settings name one that does not work here
         chosen = keyring.get_keyring()
         candidates: list[KeyringBackend] = getattr(chosen, "backends", [chosen])
         return next((backend for backend in candidates if type(backend).__module__ in _SYSTEM_BACKENDS), None)

@@ -3,7 +3,7 @@
 Imports are most of what a short command costs, and help and completion need none of these. So modules that declare
 commands import ``rules`` from here, and use it inside their functions. They import types under ``TYPE_CHECKING``,
 except for those in the signature of a command, which typer evaluates. From Python 3.15, a dataclass also looks up
-the type of a field, so that cannot be a name such as ``rules.Case``.
+the type of a field, so that cannot be a name such as ``rules.ReservationState``.
 """
 
 from importlib import import_module
@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 else:
 
     class _Folder:
+        """A folder of commands, whose modules are imported at their first use."""
+
         def __init__(self, name: str) -> None:
             self._name = name
 

@@ -15,7 +15,7 @@ import typer
 
 from ..common.private_files import read_private
 from ..errors import InputError, NotFound, WorkloadManagerError, printable
-from ._connecting import KEY_VARIABLE, Login, try_guessed_role
+from ._connecting import KEY_VARIABLE, LoginOptions, try_guessed_role
 from ._files import find_server_configuration, read_logins, write_logins
 from ._lazy import address, bcdb, client, engine, host, server, signing
 from ._settings import NOT_SETTABLE, read_settings
@@ -182,7 +182,7 @@ class Session(typer.Context):
     @cached_property
     def client(self) -> client.Client:
         """The client of the server, logged in according to the options, the address or the environment."""
-        login = Login(str(self.server), self.option("role"), self.option("login"), self.key)
+        login = LoginOptions(str(self.server), self.option("role"), self.option("login"), self.key)
         connected = self.with_resource(login.connect(key_flag="--key" if self.info_name == "login" else "--login"))
         if login.key_name == KEY_VARIABLE and not self.given("role"):
             try_guessed_role(connected)
@@ -195,7 +195,7 @@ class Session(typer.Context):
 
     def log_in_again(self, key_name: str) -> None:
         """Go on in the same role with another key, after that has replaced the key of the login."""
-        login = Login(str(self.server), self.role, key_name, self.key)
+        login = LoginOptions(str(self.server), self.role, key_name, self.key)
         self.client = self.with_resource(login.connect(key_flag="--login"))
         self.handle_or_client = self.client
 

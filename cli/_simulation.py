@@ -18,7 +18,7 @@ _SNAPSHOT_SIZE = 48 * 2**20  # bytes
 _SNAPSHOT_PAUSE = 0.4  # seconds
 
 
-class Offer(TypedDict, total=False):
+class SimulatedOffer(TypedDict, total=False):
     """The arguments of `nodes_offer` in which simulated nodes differ."""
 
     images: Sequence[str]
@@ -26,7 +26,7 @@ class Offer(TypedDict, total=False):
     name_price: str
 
 
-def offer_everything(manager: Manager, node_id: str, gateway: str = "", **offer: Unpack[Offer]) -> None:
+def offer_everything(manager: Manager, node_id: str, gateway: str = "", **offer: Unpack[SimulatedOffer]) -> None:
     """Offer all kinds of workloads, and all options but ``folders``, as the node has none to share.
 
     Without an architecture, nobody asks registries for the node.

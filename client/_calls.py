@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from functools import cache
 from typing import Any
 
-from ..engine import Schemas, call_of, larger_reply, schemas_of
+from ..engine import CallSchemas, call_of, larger_reply, schemas_of
 from ..engine.runtime._access import add_replies
 from ..errors import WorkloadManagerError
 from ..host.own_calls import ALL_CALLS, CALLS, DIRECTORY_CALLS
@@ -61,7 +61,7 @@ def reply_of(name: str, arguments: Mapping[str, Any]) -> Schema:
 
 
 @cache
-def _read_schemas(name: str) -> Schemas:
+def _read_schemas(name: str) -> CallSchemas:
     return schemas_of(call_of(ALL_CALLS[name]), REGISTRY)
 
 

@@ -66,9 +66,9 @@ def connect(
         raise InputError(f"there is no file {brief(str(authority))}", path="certificate_authority")
     require_library("a client", "redis")
     from ._client import Client
-    from ._connections import Link
+    from ._connections import ConnectionOptions
 
-    return Client(Link(where, key, authority, connect_timeout), timeout=timeout, attempts=attempts)
+    return Client(ConnectionOptions(where, key, authority, connect_timeout), timeout=timeout, attempts=attempts)
 
 
 def _check_seconds(seconds: float, name: str) -> None:

@@ -1,6 +1,6 @@
 """A client of the OCI distribution API, for the checks before an order, and for nodes.
 
-As a program, it reads the arguments of `Repository` and a tag as JSON, and prints the digest of that tag.
+As a program, it reads the arguments of `ImageRepository` and a tag as JSON, and prints the digest of that tag.
 A node runs it before it starts a container, so it imports little.
 """
 
@@ -33,7 +33,7 @@ _MANIFESTS = (
 )
 
 
-class Login(Protocol):
+class RegistryCredentials(Protocol):
     """A login at a registry."""
 
     @property
@@ -53,6 +53,8 @@ class RegistryError(OSError):
 
 
 class _Response(NamedTuple):
+    """The status and the headers of a registry's response."""
+
     body: bytes
     digest: str
 
@@ -86,10 +88,10 @@ def _make_pool(proxy: str) -> urllib3.PoolManager:
     return urllib3.ProxyManager(f"{url.scheme}://{url.netloc}", proxy_headers=login, **options)
 
 
-class Repository:
+class ImageRepository:
     """A repository at a registry. It authenticates when it is challenged."""
 
-    def __init__(self, origin: str, name: str, login: Login | None) -> None:
+    def __init__(self, origin: str, name: str, login: RegistryCredentials | None) -> None:
         self._origin = origin
         self._name = name
         self._authorization = ""
@@ -174,7 +176,7 @@ class Repository:
 
 def _print_digest() -> None:
     origin, name, login, tag = json.load(sys.stdin, object_hook=lambda fields: SimpleNamespace(**fields))
-    with closing(Repository(origin, name, login)) as repository:
+    with closing(ImageRepository(origin, name, login)) as repository:
         sys.stdout.write(repository.resolve(tag))
 
 

@@ -27,7 +27,7 @@ SALT_BYTES = 16
 BOX_BYTES = 24 + 16 + 32  # a secret box of 32 bytes, with its nonce and checksum
 
 
-class Lock(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class EncryptedSeed(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """An encrypted seed. If its costs are too high, it is refused before the passphrase is asked for."""
 
     salt: Annotated[bytes, msgspec.Meta(min_length=SALT_BYTES, max_length=SALT_BYTES)]
@@ -36,7 +36,7 @@ class Lock(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     box: Annotated[bytes, msgspec.Meta(min_length=BOX_BYTES, max_length=BOX_BYTES)]  # the secret box with its nonce
 
     @classmethod
-    def of(cls, key: Key, passphrase: str) -> Lock:
+    def of(cls, key: Key, passphrase: str) -> EncryptedSeed:
         """Encrypt the seed of a key."""
         salt = os.urandom(SALT_BYTES)
         box = _box_of(passphrase, salt, OPERATIONS, MEMORY).encrypt(bytes.fromhex(key.seed_hex()))
@@ -63,7 +63,7 @@ class KeyFile(
     name: str  # what its owner calls the key
     public_key: Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{64}$")]  # 64 hex digits
     created: int  # Unix time
-    lock: Lock | None = None  # the encrypted seed; None if the key has no passphrase
+    lock: EncryptedSeed | None = None  # the encrypted seed; None if the key has no passphrase
     seed: str = ""  # the seed itself, 64 hex digits; empty if there is a lock
 
     def __repr__(self) -> str:
@@ -72,7 +72,7 @@ class KeyFile(
     @classmethod
     def of(cls, name: str, key: Key, *, created: int = 0, passphrase: str = "") -> KeyFile:
         """Make the file of a key, encrypted if there is a passphrase."""
-        lock = Lock.of(key, passphrase) if passphrase else None
+        lock = EncryptedSeed.of(key, passphrase) if passphrase else None
         return cls(name, key.public_key, created, lock, seed="" if lock else key.seed_hex())
 
     @property

@@ -197,7 +197,7 @@ Request = (
 )
 
 
-class Amount(msgspec.Struct, frozen=True, omit_defaults=True):
+class UsageAmount(msgspec.Struct, frozen=True, omit_defaults=True):
     """How much of something is used: in cores, bytes or files."""
 
     used: int | float
@@ -209,10 +209,10 @@ class UsageReport(msgspec.Struct, frozen=True):
     """What a container uses."""
 
     running: bool
-    cores: Amount
-    memory: Amount
-    disks: dict[str, Amount]  # by mount point; / is its root file system
-    files: dict[str, Amount] = {}  # likewise; older nodes do not count them
+    cores: UsageAmount
+    memory: UsageAmount
+    disks: dict[str, UsageAmount]  # by mount point; / is its root file system
+    files: dict[str, UsageAmount] = {}  # likewise; older nodes do not count them
 
 
 class SurveyReport(msgspec.Struct, frozen=True):

@@ -34,7 +34,7 @@ _NAME = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """An address. ``str()`` returns its text without the secret."""
+    """The address of a server, such as ``tcp://127.0.0.1:8901``. ``str()`` returns its text without the secret."""
 
     scheme: Scheme  # ``tcp``, ``tls`` or ``unix``; ``http`` or ``https`` for HTTP
     host: str = ""  # the name or the IP address, without brackets; empty for a Unix socket

@@ -29,6 +29,8 @@ def make_loop(factory: Callable[[], asyncio.AbstractEventLoop] = asyncio.new_eve
     base: Any = import_module("gevent.selectors").GeventSelector  # the host may have left `selectors` unpatched
 
     class Selector(base):  # type: ignore[misc]  # gevent has no annotations
+        """The selector of an event loop, which also works where gevent has patched the standard library."""
+
         def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
             ready: list[tuple[selectors.SelectorKey, int]] = super().select(timeout)
             if os.getpid() != process_id:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 
 class Mount(NamedTuple):
-    """A line of a ``mountinfo``."""
+    """A mounted file system: a line of ``/proc/PID/mountinfo``."""
 
     path: Path
     kind: str

@@ -24,7 +24,7 @@ _NUMBER = re.compile(r"[+-]?\d+")
 _ASCII = re.compile(r"[ -~]+")
 
 
-class Named(Protocol):
+class NamedCollection(Protocol):
     """A collection whose documents have names."""
 
     @property
@@ -57,7 +57,7 @@ def skeleton_indexes(name: str) -> dict[str, Key]:
 
 def check_name(
     transaction: Transaction,
-    named: Named,
+    named: NamedCollection,
     name: str,
     path: str,
     *,
@@ -108,7 +108,7 @@ def _check_looks(reader: Reader, name: str, path: str) -> None:
         raise Conflict(f'"{name}" is already the id of a node', path=path)
 
 
-def _look_alikes(transaction: Transaction, named: Named, name: str) -> Iterator[Key]:
+def _look_alikes(transaction: Transaction, named: NamedCollection, name: str) -> Iterator[Key]:
     """Yield the ids whose names share a skeleton with a name. An outdated skeleton index is rebuilt first."""
     collection = named.collection
     version = skeleton_version().encode()

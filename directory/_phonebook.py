@@ -62,6 +62,8 @@ class KeyChange(msgspec.Struct, frozen=True, array_like=True):
 
 
 class _KeyChanges(msgspec.Struct, frozen=True, array_like=True):
+    """The stored changes of a user's key."""
+
     changes: tuple[KeyChange, ...] = ()
     first_key: str = ""  # it stays when the oldest changes are dropped
 

@@ -29,19 +29,26 @@ from ._carrying import (
     record_sharing,
 )
 from ._folder_volumes import announce_volumes, list_new_volumes, refuse_partial_conversion
-from ._identity import Listing, Outline, describe_mismatch, list_reservations, make_outline, outline_reservation
+from ._identity import (
+    CustomerReservations,
+    ProjectOutline,
+    describe_mismatch,
+    list_reservations,
+    make_outline,
+    outline_reservation,
+)
 from ._inactive import keep_dependencies, keep_inactive
 from ._new_files import mark_new_files
 from ._new_order import NewOrder
-from ._plan import Plan, Running, plan
+from ._plan import PlannedData, RunningReservation, plan
 from ._reading import read_spec
 from ._remarks import describe_kept, describe_resealing, select_remarks
 from ._restarts import keep_earlier_policies, leave_default_to_other_nodes, restart_dependents
-from .backups._container import Backups, add_to_spec
+from .backups._container import BackupConfig, add_to_spec
 from .backups._folders import check_first_backups
 from .backups._revisions import write_backups
 from .backups._store import find_store_of
-from .building._choice import UPLOAD_FEATURES, Host, expects_uploads
+from .building._choice import UPLOAD_FEATURES, BuildTarget, expects_uploads
 from .building._code_volume import add_code_volume
 from .building._saved import SavedImage
 from .compose import Project, reservation_name
@@ -64,10 +71,10 @@ from .revisions._sites import sites_after
 from .sealing._kept import make_copies
 from .sealing._secret_digests import Entry, is_comparable_on_server
 
-_AS_BEFORE = Backups()
+_AS_BEFORE = BackupConfig()
 
 
-class App:
+class AppDefinition:
     """A `Spec`, a Compose project, or the content of the order file ``source``, on its way to a reservation.
 
     Call `find`, and then `plan_order` or `revise`. The reservation's name is the first of these: ``name``, the name in
@@ -102,7 +109,7 @@ class App:
         self._spec = replace(spec, name=self.name)
         self._is_guessed = not (spec.name or name)
         self._network = network or (folder if self._is_guessed else self.name)
-        self._listing = Listing([])
+        self._listing = CustomerReservations([])
         self._published = set[str]()
         self._built_for = 0
         self._upload_size: int | None = None  # bytes; None without a code volume
@@ -129,7 +136,7 @@ class App:
         """The differences from Docker. After `find`, the ports of published services get no note."""
         return self._project.notes_without_ports(self._published) if self._project else []
 
-    def find(self, tid: int, listing: Listing | None = None) -> Reservation | None:
+    def find(self, tid: int, listing: CustomerReservations | None = None) -> Reservation | None:
         """Return the customer's reservation with this name, or None. A live one wins over one that is being deleted.
 
         A reservation without a name is found by the name of its network. ``listing`` is as for `find_deployed`.
@@ -168,7 +175,7 @@ class App:
         can_compare = bool(self._project or (own.services and reserved.services))
         if self._project and self._project.inactive:  # their volumes and programs are not in this outline
             active = {name: each for name, each in reserved.services.items() if name not in self._project.inactive}
-            reserved = Outline(active, frozenset())
+            reserved = ProjectOutline(active, frozenset())
             can_compare = bool(active)
         if can_compare and (reason := describe_mismatch(own, reserved)):
             label = AppLabel.make(reservation, status)
@@ -179,11 +186,11 @@ class App:
                 error.add_note(f"{advice}: with another name, up orders a second app.")
             raise error
 
-    def choose_host(self, customer: Customer, backup: Entry | None = None) -> Host:
+    def choose_host(self, customer: Customer, backup: Entry | None = None) -> BuildTarget:
         """Choose the node of a new reservation ahead of `plan_order`, so that images can be built for it."""
         node = self._choose_node(customer, backup)
         self._sources = replace(self._sources, requirements=replace(self._sources.requirements, nodes=[node.node_id]))
-        return Host(node, {})
+        return BuildTarget(node, {})
 
     def _choose_node(self, customer: Customer, backup: Entry | None) -> FoundNode:
         spec = self._hide_built_images()
@@ -284,7 +291,7 @@ class App:
         dry_run.reservation.json = finish_text(customer, made, texts[0])
         return NewOrder(dry_run, remarks, spec.metadata)
 
-    def _prepare_revisions(self, customer: Customer, made: Plan) -> list[str]:
+    def _prepare_revisions(self, customer: Customer, made: PlannedData) -> list[str]:
         """Give a new reservation its name and the digests of its secrets. Return warnings if it cannot change later."""
         made.data["name"] = self.name
         nodes = sorted({container["node_id"] for container in made.data["containers"]} - {""})
@@ -331,7 +338,7 @@ class App:
         recreate: bool = False,
         no_start: bool = False,
         take_over: Sequence[str] = (),
-        backups: Backups | None = _AS_BEFORE,
+        backups: BackupConfig | None = _AS_BEFORE,
     ) -> Change:
         """Build the revision that makes a reservation match the file. Fields that the file omits keep their values.
 
@@ -372,14 +379,14 @@ class App:
         pull: bool,
         recreate: bool,
         no_start: bool,
-        backups: Backups | None,
+        backups: BackupConfig | None,
     ) -> Change:
         manager = self._manager
         tid = customer.tid if customer else present.reply.reservation.customer_tid
         public_key = customer.key.public_key if customer else manager.phonebook.get(tid).pubkey
         with self._spec.locating():
             InputError.raise_if_any(self._spec.problems)
-            made = plan(manager, self._spec, tid, self._sources, self._now, Running(present, unpublish))
+            made = plan(manager, self._spec, tid, self._sources, self._now, RunningReservation(present, unpublish))
             InputError.raise_if_any(made.problems)
             if self._project:
                 leave_default_to_other_nodes(manager, made)

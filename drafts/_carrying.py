@@ -5,8 +5,8 @@ from collections.abc import Collection
 from ..errors import InputError, Problem
 from ..rules import find_mountpoint, image_form
 from ..rules.hosting._build_record import BuildRecord
-from ..rules.hosting._signed_text import LISTED_NAMES, Sharing, append_field
-from ._plan import Plan
+from ..rules.hosting._signed_text import LISTED_NAMES, SharedFolders, append_field
+from ._plan import PlannedData
 from ._restarts import is_same_container
 from .building._names import read_fingerprint
 from .compose import Project, Service
@@ -18,12 +18,12 @@ from .revisions._sharing import make_refusal
 from .revisions._stopping import stays_stopped
 from .sealing._kept import append_copies, make_copies
 from .sealing._sealing import list_plaintexts
-from .sealing._secret_digests import Entry, Keeper, variables_set
+from .sealing._secret_digests import CiphertextReuser, Entry, variables_set
 
 
 def keep_secrets(
     customer: Customer | None,
-    made: Plan,
+    made: PlannedData,
     present: RevisionBase | None,
     *,
     only_with_options: bool = False,
@@ -47,7 +47,9 @@ def keep_secrets(
             continue
         if number in listed or not only_with_options:
             new = Entry(fields, listed.setdefault(number, {"workload_id": number}))
-            keeper = Keeper(key, new, present.versions_of(number) if present else [], container.path, digest_key)
+            keeper = CiphertextReuser(
+                key, new, present.versions_of(number) if present else [], container.path, digest_key
+            )
             may_pull = pull or (present is not None and number in present.list_retried())
             keeper.keep(list_plaintexts(container, made.logins), container.needs, were_set, may_pull=may_pull)
             kept += keeper.kept
@@ -59,7 +61,7 @@ def keep_secrets(
     return list(dict.fromkeys(kept))
 
 
-def list_moved_tags(made: Plan, present: RevisionBase, project: Project) -> set[str]:
+def list_moved_tags(made: PlannedData, present: RevisionBase, project: Project) -> set[str]:
     """Return the services with ``pull_policy: always`` whose tags name other images than they run."""
     digests = {status.name: status.image_digest for status in present.reply.status.workloads}
     moved = set()
@@ -75,7 +77,13 @@ def list_moved_tags(made: Plan, present: RevisionBase, project: Project) -> set[
 
 
 def carry_over_options(
-    made: Plan, present: RevisionBase, project: Project, *, pull: bool, recreate: bool, moved: Collection[str] = ()
+    made: PlannedData,
+    present: RevisionBase,
+    project: Project,
+    *,
+    pull: bool,
+    recreate: bool,
+    moved: Collection[str] = (),
 ) -> None:
     """Copy the options that no file can set. Run an unchanged container again if it has ended or failed.
 
@@ -119,7 +127,7 @@ def carry_over_options(
             options["attempt"] = options.get("attempt", 0) + 1
 
 
-def prevent_starts(made: Plan, present: RevisionBase | None) -> None:
+def prevent_starts(made: PlannedData, present: RevisionBase | None) -> None:
     """Stop each service that the plan would start: a new one, a changed one, and one that is stopped now."""
     current = present.current.of("containers") if present else {}
     listed = {entry["workload_id"]: entry for entry in made.data["options"]}
@@ -133,21 +141,21 @@ def prevent_starts(made: Plan, present: RevisionBase | None) -> None:
     made.data["options"] = list(listed.values())
 
 
-def finish_text(customer: Customer, made: Plan, text: str) -> str:
+def finish_text(customer: Customer, made: PlannedData, text: str) -> str:
     """Return the text of a new reservation with the fields that its server does not write."""
-    for field, value in (made.spec.sharing or Sharing()).as_fields().items():
+    for field, value in (made.spec.sharing or SharedFolders()).as_fields().items():
         text = append_field(text, field, value)
     if names := list_file_names(made):
         text = append_field(text, LISTED_NAMES, names)
     return append_copies(text, make_copies(customer.key.public_key, made.plaintexts))
 
 
-def list_file_names(made: Plan) -> list[str]:
+def list_file_names(made: PlannedData) -> list[str]:
     """Return the public names that a Compose file lists. A later `up` takes them away if it no longer does."""
     return sorted({publication.name for _, publication in names_in(made.placed) if publication.origin.source})
 
 
-def record_sharing(made: Plan, present: RevisionBase) -> None:
+def record_sharing(made: PlannedData, present: RevisionBase) -> None:
     """Write what the customer shares, if she has said so. She has to, while the app lacks folders."""
     if made.spec.sharing is not None:
         made.data.update(made.spec.sharing.as_fields())
@@ -155,7 +163,7 @@ def record_sharing(made: Plan, present: RevisionBase) -> None:
         raise make_refusal(present, "up")
 
 
-def record_builds(made: Plan, present: RevisionBase | None, project: Project | None) -> None:
+def record_builds(made: PlannedData, present: RevisionBase | None, project: Project | None) -> None:
     """Add its `BuildRecord` to each container of a Compose project."""
     if project is None:
         return

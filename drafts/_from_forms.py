@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from ..errors import InputError
 from ..models.manager import Manager
 from ._carrying import keep_secrets
-from ._plan import Plan, plan
+from ._plan import PlannedData, plan
 from .compose import Project, read_project_spec
 from .inputs._requirements import Requirements
 from .inputs._requirements_spec import read_requirements_spec
@@ -69,13 +69,13 @@ def make_draft(
     return _finish_draft(manager, customer_tid, made, kept)
 
 
-def _finish_draft(manager: Manager, customer_tid: int, made: Plan, kept: Kept | None) -> Draft:
+def _finish_draft(manager: Manager, customer_tid: int, made: PlannedData, kept: Kept | None) -> Draft:
     if kept is not None and made.plaintexts:
         kept.update(make_copies(manager.phonebook.get(customer_tid).pubkey, made.plaintexts))
     return Draft(made.data, made.access, made.remarks)
 
 
-def _plan_requirements(manager: Manager, customer_tid: int, sources: Sources, spec: Spec, now: int) -> Plan:
+def _plan_requirements(manager: Manager, customer_tid: int, sources: Sources, spec: Spec, now: int) -> PlannedData:
     made = plan(manager, spec, customer_tid, sources, now)
     InputError.raise_if_any(made.problems)
     if any(zdb["password"] for zdb in made.data["zdbs"]):
@@ -99,7 +99,7 @@ class ProjectDraft:
         self._manager = manager
         self._now = now
         self._spec = read_project_spec(project)
-        self._plan: Plan | None = None
+        self._plan: PlannedData | None = None
         with self.locating():
             model = self._spec.with_defaults(manager.registry, now)
             InputError.raise_if_any(self._spec.list_missing())

@@ -6,14 +6,14 @@ from copy import deepcopy
 import msgspec
 
 from ..errors import Conflict
-from ._plan import Plan
+from ._plan import PlannedData
 from .compose import Project
 from .revisions._base import RevisionBase
 from .revisions._entries import ContainerEntry
 from .revisions._stopping import stays_stopped
 
 
-def keep_inactive(made: Plan, present: RevisionBase, project: Project, *, no_start: bool) -> None:
+def keep_inactive(made: PlannedData, present: RevisionBase, project: Project, *, no_start: bool) -> None:
     """Add the inactive services to a plan, with their volumes and public names.
 
     Raises:
@@ -41,7 +41,7 @@ def keep_inactive(made: Plan, present: RevisionBase, project: Project, *, no_sta
     _refuse_lost_dependencies(services, {options.get("name", "") for options in data["options"]})
 
 
-def keep_dependencies(made: Plan, present: RevisionBase, project: Project) -> None:
+def keep_dependencies(made: PlannedData, present: RevisionBase, project: Project) -> None:
     """Keep what the other services have because of inactive ones. Dropping that would restart them.
 
     That is a dependency with ``required: false``, and the policy of a job that an inactive service waits for.

@@ -5,13 +5,13 @@ customer's consent outlasts a stop.
 """
 
 from ..rules.hosting._data_layout import names_folder
-from ._plan import Plan
+from ._plan import PlannedData
 from .compose import Project, Service
 from .revisions._base import RevisionBase
 from .sealing._secret_digests import Entry
 
 
-def mark_new_files(made: Plan, present: RevisionBase, project: Project) -> None:
+def mark_new_files(made: PlannedData, present: RevisionBase, project: Project) -> None:
     """Set ``files_revision`` and ``overwrites`` in the services of a Compose project."""
     containers = {fields["workload_id"]: fields for fields in made.data["containers"]}
     for options in made.data["options"]:

@@ -12,7 +12,7 @@ from ..errors import Conflict, InputError, Problem, WorkloadManagerError
 from ..models.documents import Reservation
 from ..models.manager import Manager
 from ..rules import LIVE, is_name, parse_extras
-from ._plan import Plan, plan
+from ._plan import PlannedData, plan
 from .inputs._defaults import DATA, compute_payment_deadline
 from .inputs._order_file import MOMENTS, OrderFile
 from .inputs._order_spec import read_order_spec
@@ -23,7 +23,7 @@ from .placement._place import lacks_network, lacks_nodes
 _IDEMPOTENCY_KEY_TTL = 32 * 86400  # seconds; servers keep an idempotency key for 30 whole days
 
 
-class Order:
+class FileOrder:
     """A reservation from an order file named ``source``. Durations in it count from ``now``.
 
     All validation errors are reported at once, each with its line.
@@ -48,7 +48,7 @@ class Order:
         self.prices: list[dict[str, Any]] = []
         self.access = ""
         self.remarks = list[str]()
-        self._plan: Plan | None = None
+        self._plan: PlannedData | None = None
         self._spec = read_order_spec(file, self._sources.variables, self._sources.read_file)
         with self._locating():
             self._with_defaults = file.complete()
@@ -194,7 +194,7 @@ class Order:
     def _locating(self) -> AbstractContextManager[None]:
         return locating(lambda problem: self._file.locate(self._plan.locate(problem) if self._plan else problem))
 
-    def _make_plan(self, sources: Sources) -> Plan:
+    def _make_plan(self, sources: Sources) -> PlannedData:
         self._plan = made = plan(self._manager, self._spec, self.customer_tid or 0, sources, self._now)
         if is_name(self._spec.name):
             made.data["name"] = self._spec.name
@@ -214,7 +214,7 @@ class Order:
             return problems
         return self._add_server_errors([*problems, *self._file.select_further(problems, made.problems)], made)
 
-    def _add_server_errors(self, problems: list[Problem], made: Plan) -> list[Problem]:
+    def _add_server_errors(self, problems: list[Problem], made: PlannedData) -> list[Problem]:
         """Return some errors with those of a dry run of the reservation without its invalid fields."""
         try:
             sent = {"customer_tid": self.customer_tid, DATA: made.data}

@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 
 from ..common.words import date
-from ._plan import Plan
+from ._plan import PlannedData
 from .inputs._spec import Spec
 from .revisions._base import RevisionBase
 from .revisions._propose import Change
 
 
-def select_remarks(made: Plan, change: Change) -> list[str]:
+def select_remarks(made: PlannedData, change: Change) -> list[str]:
     """Return those remarks of a plan that concern its revision. What was sealed before needs no second mention."""
     if not change.text:
         return []
@@ -29,7 +29,7 @@ def describe_kept(spec: Spec, present: RevisionBase, kept: list[str]) -> Iterato
         yield f"It runs until {date(present.reply.status.ends)}: only reservation extend moves its end."
 
 
-def describe_resealing(made: Plan, kept: list[str], *, has_compared: bool) -> Iterator[str]:
+def describe_resealing(made: PlannedData, kept: list[str], *, has_compared: bool) -> Iterator[str]:
     """Yield what follows for a revision that is written without the customer's key."""
     if made.plaintexts and not has_compared:
         yield "The server cannot compare sealed values, so all that you have pasted or typed count as changed."

@@ -8,7 +8,7 @@ from ..models.manager import Manager
 from ..models.node_lookup import look_up_nodes
 from ..rules.hosting._build_record import BuildRecord
 from ..rules.reservation._options import RESTARTS_FEATURE
-from ._plan import Plan
+from ._plan import PlannedData
 from .compose import Project
 from .inputs._types import Fields
 from .revisions._base import RevisionBase
@@ -24,7 +24,7 @@ def is_same_container(new: Entry, old: Entry) -> bool:
     return Entry(new.fields, new.options | run_state).orders() == Entry(old.fields, old.options | run_state).orders()
 
 
-def leave_default_to_other_nodes(manager: Manager, made: Plan) -> None:
+def leave_default_to_other_nodes(manager: Manager, made: PlannedData) -> None:
     """Let a node of another maker apply its own default, as no Compose file asks for ``unless-done`` itself.
 
     The nodes of this package name their architecture. For one that lacks the feature, the server names the upgrade.
@@ -39,7 +39,7 @@ def leave_default_to_other_nodes(manager: Manager, made: Plan) -> None:
                 del options["restart"]
 
 
-def keep_earlier_policies(made: Plan, present: RevisionBase, project: Project) -> None:
+def keep_earlier_policies(made: PlannedData, present: RevisionBase, project: Project) -> None:
     """Leave a container of version 0.22 as it is, if it lacks only what that version did not read, and does not mind.
 
     It gets that with its next change, or as soon as it is run again and again, fails, or waits for a failed service.
@@ -64,7 +64,7 @@ def keep_earlier_policies(made: Plan, present: RevisionBase, project: Project) -
             options.update(as_before)
 
 
-def restart_dependents(made: Plan, present: RevisionBase, project: Project) -> None:
+def restart_dependents(made: PlannedData, present: RevisionBase, project: Project) -> None:
     """Restart each running service that has ``restart: true`` for a dependency which is replaced or restarted."""
     listed = {options["workload_id"]: options for options in made.data["options"]}
     current = present.current.of("containers")

@@ -260,14 +260,14 @@ class RegistryLoginFields(TypedDict):
     password: str
 
 
-class BackupFields(TypedDict):
+class BackupOptionsFields(TypedDict):
     to: str
     every: NotRequired[int]
     max_pause: NotRequired[float]
     keep_days: NotRequired[int]
 
 
-class RestoreFields(TypedDict):
+class RestoreRequestFields(TypedDict):
     snapshot: str
     number: int
     source: NotRequired[str]
@@ -314,8 +314,8 @@ class OptionFields(TypedDict, total=False):
     stopped: bool
     read_only: Sequence[str]
     hostname: str
-    backup: BackupFields
-    restore: RestoreFields
+    backup: BackupOptionsFields
+    restore: RestoreRequestFields
     folders: dict[str, str]
     single_files: Sequence[str]
     ports: dict[str, int]

@@ -16,11 +16,11 @@ from .calls.clock_confirm import clock_warning
 from .runtime._access import (
     HOST,
     Access,
-    Call,
+    CallDeclaration,
     Caller,
+    CallSchemas,
     Request,
     Role,
-    Schemas,
     acting_node,
     check_access,
     larger_reply,
@@ -33,9 +33,9 @@ from .runtime._access import (
 from .runtime._actor import Actor, ActorStopped, Inbox, ask_async, ask_into
 from .runtime._call import CallActor, call_of
 from .runtime._context import NAMED, Context, id_of
-from .runtime._documents import Documents, History
+from .runtime._documents import HistoryCodec, ReservationCodec
 from .runtime._lookups import Directory, Phonebook
-from .runtime._metrics import ELSEWHERE, Happened, Meters, RateLimit
+from .runtime._metrics import ELSEWHERE, FeedEvent, Meters, RateLimit
 from .runtime._replies import ErrorDetails, Reply
 from .transactions._accepting import with_accepted
 from .transactions._changes import HOLD_RELEASED, SUSPENDED, expire_due
@@ -57,15 +57,15 @@ __all__ = [
     "Access",
     "Actor",
     "ActorStopped",
-    "Call",
     "CallActor",
+    "CallDeclaration",
+    "CallSchemas",
     "Caller",
     "Context",
     "Directory",
-    "Documents",
     "ErrorDetails",
-    "Happened",
-    "History",
+    "FeedEvent",
+    "HistoryCodec",
     "Inbox",
     "Meters",
     "Page",
@@ -73,8 +73,8 @@ __all__ = [
     "RateLimit",
     "Reply",
     "Request",
+    "ReservationCodec",
     "Role",
-    "Schemas",
     "acting_node",
     "ask_async",
     "ask_into",

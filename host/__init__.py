@@ -9,12 +9,12 @@ from ..common.lazy_names import import_on_use
 
 if TYPE_CHECKING:
     from ..engine.runtime._methods import call_method
-    from ._discovery import PackageRecord, PackageStatus, Records, Stage
+    from ._discovery import PackageRecord, PackageRecords, PackageStatus, Stage
     from ._handle import CONTENT_TYPE, WorkloadManager
     from ._health import (
         Check,
+        CheckState,
         Health,
-        State,
         backup_check,
         certificate_check,
         clock_check,
@@ -25,24 +25,24 @@ if TYPE_CHECKING:
         usage_check,
     )
     from ._manifest import folder_at, folders_of, is_package_name, read_manifest
-    from ._runtime import Calls, PackageContext, Runtime, ServerFigures
+    from ._runtime import CallDispatcher, PackageContext, Runtime, ServerCounters
     from ._start import default_path, read_fields, read_settings, start_host
     from ._subscription import Event, EventsMissed, Subscription
     from ._toml_file import TomlFile
 else:
     _LAZY_NAMES = {
         "..engine.runtime._methods": ["call_method"],
-        "._discovery": ["PackageRecord", "PackageStatus", "Records", "Stage"],
+        "._discovery": ["PackageRecord", "PackageStatus", "PackageRecords", "Stage"],
         "._handle": ["CONTENT_TYPE", "WorkloadManager"],
         "._manifest": ["folder_at", "folders_of", "is_package_name", "read_manifest"],
-        "._runtime": ["Calls", "PackageContext", "Runtime", "ServerFigures"],
+        "._runtime": ["CallDispatcher", "PackageContext", "Runtime", "ServerCounters"],
         "._start": ["default_path", "read_fields", "read_settings", "start_host"],
         "._subscription": ["Event", "EventsMissed", "Subscription"],
         "._toml_file": ["TomlFile"],
         "._health": [
             "Check",
             "Health",
-            "State",
+            "CheckState",
             "backup_check",
             "certificate_check",
             "clock_check",
@@ -57,19 +57,19 @@ else:
 
 __all__ = [
     "CONTENT_TYPE",
-    "Calls",
+    "CallDispatcher",
     "Check",
+    "CheckState",
     "Event",
     "EventsMissed",
     "Health",
     "PackageContext",
     "PackageRecord",
+    "PackageRecords",
     "PackageStatus",
-    "Records",
     "Runtime",
-    "ServerFigures",
+    "ServerCounters",
     "Stage",
-    "State",
     "Subscription",
     "TomlFile",
     "WorkloadManager",

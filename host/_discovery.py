@@ -50,7 +50,7 @@ class PackageRecord(NamedTuple):
         return f"{title}: {self.status}" + (f" ({self.stage}): {self.reason}" if self.reason else "")
 
 
-class Records(dict[str, PackageRecord]):
+class PackageRecords(dict[str, PackageRecord]):
     """The records by name. If two packages have the same name, the second is listed by its path."""
 
     @classmethod
@@ -98,7 +98,7 @@ class Records(dict[str, PackageRecord]):
         self.keep(PackageRecord(name, root, PackageStatus.FAILED, stage, str(error), error.problems, version))
 
 
-def discover(paths: Iterable[str | Path], records: Records) -> dict[str, Manifest]:
+def discover(paths: Iterable[str | Path], records: PackageRecords) -> dict[str, Manifest]:
     """Return the manifests of the other packages by name: the installed ones, sorted, then those in some folders.
 
     Each package gets a record, even if its manifest cannot be read. No package is imported.
@@ -116,7 +116,7 @@ def discover(paths: Iterable[str | Path], records: Records) -> dict[str, Manifes
     return found
 
 
-def _installed(records: Records) -> Iterator[tuple[Path, str]]:
+def _installed(records: PackageRecords) -> Iterator[tuple[Path, str]]:
     """Yield the folder and the import name of each installed package, without importing it."""
     from importlib.metadata import entry_points  # here, because it is slow to import and only a start needs it
 

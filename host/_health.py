@@ -12,7 +12,7 @@ from typing import Any, Self
 
 import msgspec
 
-from ..bcdb import Vitals, is_folder
+from ..bcdb import StoreMetrics, is_folder
 from ..bcdb._refusals import read_refusals
 from ..common.words import count, format_bytes, moment
 from ..engine import clock_warning
@@ -35,8 +35,8 @@ _WRITER_TIMEOUT = 2.0  # seconds after which a writer that is busy with the same
 _RECENTLY = 60.0  # for how many seconds the health reports a change that the disk refused
 
 
-class State(StrEnum):
-    """The result of a check."""
+class CheckState(StrEnum):
+    """The result of a health check: ok, a warning, or wrong."""
 
     ok = "ok"
     warning = "warning"
@@ -48,7 +48,7 @@ class Check:
     """One check of the health."""
 
     name: str  # one word
-    state: State
+    state: CheckState
     sentence: str  # what was found
     next: str = ""  # what to do; can be empty
 
@@ -79,7 +79,7 @@ class Health:
 def health_of(runtime: Runtime) -> Health:
     """Run all checks. This may block on the store."""
     found = (*_check_threads(runtime), *_check_storage(runtime), *_check_connections(runtime))
-    failed = {check.name for check in found if check.state is State.wrong}
+    failed = {check.name for check in found if check.state is CheckState.wrong}
     fatal = {"threads"} if runtime.has_database else {"threads", "writer"}  # no restart brings a database back
     return Health(not failed & fatal, not failed, found)
 
@@ -87,21 +87,23 @@ def health_of(runtime: Runtime) -> Health:
 def _check_threads(runtime: Runtime) -> Iterator[Check]:
     figures = runtime.server()
     if not runtime.supervisor.is_alive:
-        yield Check("threads", State.wrong, "the supervisor does not run: it was stopped, or crashed", "restart it")
+        yield Check(
+            "threads", CheckState.wrong, "the supervisor does not run: it was stopped, or crashed", "restart it"
+        )
     elif figures is not None and not figures.runs:
-        yield Check("threads", State.wrong, "the server does not run: no client is served", "restart it")
+        yield Check("threads", CheckState.wrong, "the server does not run: no client is served", "restart it")
     else:
-        yield Check("threads", State.ok, "the threads run")
+        yield Check("threads", CheckState.ok, "the threads run")
     if down := ", ".join(sorted(name.lstrip("_") for name in runtime.supervisor.down)):
         sentence = f"crashed, and waiting for a restart: {down}"
-        yield Check("actors", State.wrong, sentence, "look for the cause in the log")
+        yield Check("actors", CheckState.wrong, sentence, "look for the cause in the log")
     elif full := ", ".join(
         sorted(name for name, waiting, limit in runtime.inboxes() if waiting >= _NEARLY_FULL * limit)
     ):
         advice = "the disk is slower than the callers: make fewer calls"
-        yield Check("actors", State.warning, f"the inbox is nearly full: {full}", advice)
+        yield Check("actors", CheckState.warning, f"the inbox is nearly full: {full}", advice)
     else:
-        yield Check("actors", State.ok, f"all {len(runtime.supervisor.started)} actors run")
+        yield Check("actors", CheckState.ok, f"all {len(runtime.supervisor.started)} actors run")
 
 
 def _check_storage(runtime: Runtime) -> Iterator[Check]:
@@ -117,7 +119,7 @@ def _check_storage(runtime: Runtime) -> Iterator[Check]:
         advice = "look at the log, and run workloadmanager doctor"
         if runtime.has_database:
             advice = "check that the database runs and can be reached from here; then waiting changes are stored"
-        yield Check("store", State.wrong, error.message, advice)
+        yield Check("store", CheckState.wrong, error.message, advice)
     else:
         yield _check_store(vitals, has_database=runtime.has_database)
         since = vitals.writer.busy_since
@@ -125,38 +127,40 @@ def _check_storage(runtime: Runtime) -> Iterator[Check]:
         if busy > _WRITER_TIMEOUT:
             sentence = f"the writer has been busy with the same changes for {busy:.0f} s"
             advice = "check the disk, and which process has the lock of the store"
-            yield Check("writer", State.wrong, sentence, advice)
+            yield Check("writer", CheckState.wrong, sentence, advice)
         else:
-            yield Check("writer", State.ok, "the writer answers")
+            yield Check("writer", CheckState.ok, "the writer answers")
         share = vitals.waiting / vitals.most_waiting
         sentence = f"{vitals.waiting:,} of at most {vitals.most_waiting:,} changes wait to be stored"
         yield usage_check("changes", sentence, share, "make fewer calls, and check how busy the disk is")
         if vitals.room.most:
             yield space_check(vitals.room.in_use, vitals.room.most)
         else:
-            yield Check("room", State.ok, "the store has no file that could become full")
+            yield Check("room", CheckState.ok, "the store has no file that could become full")
         yield deadline_check("sweep", vitals.overdue, vitals.oldest_deadline, now)
         if is_folder(runtime.location):
             yield backup_check(vitals.last_backup, vitals.first_epoch, now, failed=vitals.backup_failed)
         yield from notification_checks(refusals, now)
         if recovery:
-            yield Check("recovery", State.warning, recovery, "workloadmanager recovery show")
+            yield Check("recovery", CheckState.warning, recovery, "workloadmanager recovery show")
         if gap:
-            yield Check("clock", State.warning, gap, "set the clock right; if it is: workloadmanager clock confirm")
+            yield Check(
+                "clock", CheckState.warning, gap, "set the clock right; if it is: workloadmanager clock confirm"
+            )
         else:
             yield clock_check(vitals.last_epoch, now)
     if is_folder(runtime.location):
         yield _check_space(Path(runtime.location))
 
 
-def _check_store(vitals: Vitals, *, has_database: bool) -> Check:
+def _check_store(vitals: StoreMetrics, *, has_database: bool) -> Check:
     refused_at = 0.0 if has_database else vitals.writer.refused_at  # a database that answers accepts changes again
     if refused_at and time.monotonic() - refused_at < _RECENTLY:
         advice = "free some space, or repair the disk; the log has the error, and acknowledged changes are stored"
-        return Check("store", State.wrong, "the disk refused a change within the last minute", advice)
+        return Check("store", CheckState.wrong, "the disk refused a change within the last minute", advice)
     if not vitals.writes:
-        return Check("store", State.wrong, "the store accepts no changes: it was closed", "restart it")
-    return Check("store", State.ok, f"the store is open and has layout {vitals.layout}")
+        return Check("store", CheckState.wrong, "the store accepts no changes: it was closed", "restart it")
+    return Check("store", CheckState.ok, f"the store is open and has layout {vitals.layout}")
 
 
 def _check_space(folder: Path) -> Check:
@@ -165,16 +169,18 @@ def _check_space(folder: Path) -> Check:
         free = shutil.disk_usage(folder).free
     except OSError:
         advice = "stop it, and find out where the folder is"
-        return Check("space", State.wrong, "the folder of the store is gone", advice)
+        return Check("space", CheckState.wrong, "the folder of the store is gone", advice)
     if not os.access(folder, os.W_OK) or not os.access(folder / "data.mdb", os.R_OK | os.W_OK):
-        return Check("space", State.wrong, "the files of the store are not writable", "make the files writable again")
+        return Check(
+            "space", CheckState.wrong, "the files of the store are not writable", "make the files writable again"
+        )
     return disk_check(free)
 
 
 def proxy_check(address: str) -> Check:
     """Return the warning of a proxy that the operator has not named."""
     sentence = f"{address} forwards requests, but is not in the setting proxies, so its clients share their limits"
-    return Check("proxy", State.warning, sentence, f'if it is your proxy, add "{address}" to proxies in [web]')
+    return Check("proxy", CheckState.warning, sentence, f'if it is your proxy, add "{address}" to proxies in [web]')
 
 
 def _check_connections(runtime: Runtime) -> Iterator[Check]:
@@ -187,7 +193,7 @@ def _check_connections(runtime: Runtime) -> Iterator[Check]:
             yield proxy_check(figures.unnamed_proxy)
         if figures.certificate_problem:
             sentence = f"the renewed TLS certificate is not used: {figures.certificate_problem}"
-            yield Check("certificate", State.warning, sentence, "fix its files; no restart is needed")
+            yield Check("certificate", CheckState.warning, sentence, "fix its files; no restart is needed")
         elif figures.certificate_until:
             yield certificate_check(figures.certificate_until, runtime.context.clock())
 
@@ -251,8 +257,8 @@ def _store_sections(runtime: Runtime) -> dict[str, Mapping[str, object]]:
 def usage_check(name: str, sentence: str, share: float, advice: str, *, wrong_from: float = inf) -> Check:
     """Check a limited resource, given the fraction of it that is in use."""
     if share < _NEARLY_FULL:
-        return Check(name, State.ok, sentence)
-    state = State.wrong if share >= wrong_from else State.warning
+        return Check(name, CheckState.ok, sentence)
+    state = CheckState.wrong if share >= wrong_from else CheckState.warning
     return Check(name, state, f"{sentence}, {share:.0%}", advice)
 
 
@@ -267,8 +273,8 @@ def disk_check(free: int) -> Check:
     """Check how many bytes are free on the disk of a store."""
     if free < _MIN_FREE_BYTES:
         advice = "free some space; stored data is safe, and no restart is needed"
-        return Check("space", State.wrong, f"the disk is full: {format_bytes(free)} are free", advice)
-    return Check("space", State.ok, f"{format_bytes(free)} are free on the disk")
+        return Check("space", CheckState.wrong, f"the disk is full: {format_bytes(free)} are free", advice)
+    return Check("space", CheckState.ok, f"{format_bytes(free)} are free on the disk")
 
 
 def notification_checks(refusals: Iterable[tuple[str, int]], now: int) -> Iterator[Check]:
@@ -277,37 +283,41 @@ def notification_checks(refusals: Iterable[tuple[str, int]], now: int) -> Iterat
         if now - refused_at <= _RETRIED_WITHIN:
             sentence = f"notifications wait: the service {service} did not take the latest, at {moment(refused_at)}"
             advice = f"the server's log has the reason; to test it, run serve with --check-config --notify {service}"
-            yield Check("notifications", State.warning, sentence, advice)
+            yield Check("notifications", CheckState.warning, sentence, advice)
 
 
 def deadline_check(name: str, overdue: int, oldest: int, now: int) -> Check:
     """Check that deadlines are applied, given how many are overdue and the time of the oldest."""
     if not overdue or now - oldest <= _OVERDUE:
-        return Check(name, State.ok, "deadlines are applied in time")
+        return Check(name, CheckState.ok, "deadlines are applied in time")
     first = f"the first {_duration(now - oldest)} ago, at {_timestamp(oldest)}"
     sentence = f"deadlines are not applied: {overdue:,} passed, {first}"
-    return Check(name, State.wrong, sentence, "look for `deadlines could not be applied` in the log, and restart it")
+    return Check(
+        name, CheckState.wrong, sentence, "look for `deadlines could not be applied` in the log, and restart it"
+    )
 
 
 def clock_check(last_epoch: int, now: int, *, wrong_from: int = _FAR_BEHIND) -> Check:
     """Check that the clock is not behind the last registration."""
     behind = last_epoch - now
     if behind <= _BEHIND:
-        return Check("clock", State.ok, "the clock is not behind the last registration")
+        return Check("clock", CheckState.ok, "the clock is not behind the last registration")
     last = f"the last registration, which was at {_timestamp(last_epoch)}"
     sentence = f"the clock is {_duration(behind)} behind {last}: it was set back, or is wrong"
     advice = "correct the clock; until then deadlines pass late, and registrations get the time of the last one"
-    return Check("clock", State.wrong if behind > wrong_from else State.warning, sentence, advice)
+    return Check("clock", CheckState.wrong if behind > wrong_from else CheckState.warning, sentence, advice)
 
 
 def certificate_check(until: int, now: int) -> Check:
     """Check how long the TLS certificate of a server is valid."""
     days = (until - now) // 86400
     if until - now > _RENEWAL:
-        return Check("certificate", State.ok, f"the TLS certificate is valid until {_timestamp(until)}")
+        return Check("certificate", CheckState.ok, f"the TLS certificate is valid until {_timestamp(until)}")
     when = f"expires in {count(days, 'day')}" if until > now else "has expired"
     sentence = f"the TLS certificate {when}: it is valid until {_timestamp(until)}"
-    return Check("certificate", State.warning, sentence, "renew it; if setup installed the server, run setup again")
+    return Check(
+        "certificate", CheckState.warning, sentence, "renew it; if setup installed the server, run setup again"
+    )
 
 
 def backup_check(last: int, first_epoch: int, now: int, *, failed: int = 0) -> Check:
@@ -321,10 +331,10 @@ def backup_check(last: int, first_epoch: int, now: int, *, failed: int = 0) -> C
         sentence = "no backup of the server's store was made"
     if failed:
         advice = "run workloadmanager bcdb backup, which says why"
-        return Check("backup", State.warning, f"a backup failed at {_timestamp(failed)}; {sentence}", advice)
+        return Check("backup", CheckState.warning, f"a backup failed at {_timestamp(failed)}; {sentence}", advice)
     if now - (last or first_epoch or now) <= _MAX_BACKUP_AGE:
-        return Check("backup", State.ok, sentence)
-    return Check("backup", State.warning, sentence, "make one: workloadmanager bcdb backup FOLDER")
+        return Check("backup", CheckState.ok, sentence)
+    return Check("backup", CheckState.warning, sentence, "make one: workloadmanager bcdb backup FOLDER")
 
 
 def _duration(seconds: int) -> str:

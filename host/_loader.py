@@ -19,7 +19,7 @@ from ..errors import Conflict, Problem, SchemaError, WorkloadManagerError, in_wo
 from ..schema import Registry
 from ._actor_classes import ActorClass, import_actors
 from ._collections import is_host_collection
-from ._discovery import PackageStatus, Records, Stage, discover
+from ._discovery import PackageRecords, PackageStatus, Stage, discover
 from ._manifest import Manifest, own_manifest
 
 logger = logging.getLogger(__name__)
@@ -29,7 +29,7 @@ _IMPORT_PREFIX = "threebot_package_"
 _numbers = itertools.count(1)
 
 
-class Loaded(NamedTuple):
+class LoadedPackage(NamedTuple):
     """A package whose models and actors are loaded."""
 
     manifest: Manifest
@@ -53,16 +53,18 @@ class Loader:
         """Load this package, without some of its calls. No call can have the name of one of the ``attributes``."""
         own = own_manifest()
         self.registry = registry
-        self.records = Records()
-        self.packages: list[Loaded] = []  # each after those that it needs; this package is the first
+        self.records = PackageRecords()
+        self.packages: list[LoadedPackage] = []  # each after those that it needs; this package is the first
         self._attributes = attributes  # of the handle
         self._own_modules: set[str] = set()  # those that only this has imported; the next start loads their code anew
         self._owners: dict[str, str] = {}  # the packages of the models, by url
         self.records.found(own)
         self.own_model_urls = self._add_models(own)
-        self._add(Loaded(own, {name: actor for name, actor in import_actors(own).items() if name not in left_out}))
+        self._add(
+            LoadedPackage(own, {name: actor for name, actor in import_actors(own).items() if name not in left_out})
+        )
 
-    def load(self, paths: Iterable[str | Path], start: Callable[[Loaded], None]) -> None:
+    def load(self, paths: Iterable[str | Path], start: Callable[[LoadedPackage], None]) -> None:
         """Load the installed packages and those in some folders, and start each with a function.
 
         A package that fails raises nothing; its record and the log say why.
@@ -96,7 +98,7 @@ class Loader:
                 for manifest in [manifests.pop(name) for name in names[1:]]:
                     self.records.fail(manifest.name, manifest.root, Stage.REQUIREMENTS, error, manifest.version)
 
-    def _load(self, manifest: Manifest, start: Callable[[Loaded], None]) -> None:
+    def _load(self, manifest: Manifest, start: Callable[[LoadedPackage], None]) -> None:
         """Load a package, or record the stage at which it failed."""
         if not manifest.module:
             module = _find_import_name(manifest.root) or f"{_IMPORT_PREFIX}{manifest.name}_{next(_numbers)}"
@@ -113,7 +115,7 @@ class Loader:
                 model_urls = self._add_models(manifest)
                 stage = Stage.ACTORS
                 _import_package(manifest)
-                loaded = Loaded(manifest, import_actors(manifest), model_urls)
+                loaded = LoadedPackage(manifest, import_actors(manifest), model_urls)
                 self._check_names(loaded)
                 stage = Stage.START
                 start(loaded)
@@ -125,7 +127,7 @@ class Loader:
         else:
             self._add(loaded)
 
-    def _add(self, loaded: Loaded) -> None:
+    def _add(self, loaded: LoadedPackage) -> None:
         self.packages.append(loaded)
         self.records.runs(loaded.manifest.name, loaded.actors)
 
@@ -155,7 +157,7 @@ class Loader:
             if owner:
                 raise Conflict(f'the bcdb "{name}" belongs to {owner}', path=f"bcdbs[{position}].name")
 
-    def _check_names(self, loaded: Loaded) -> None:
+    def _check_names(self, loaded: LoadedPackage) -> None:
         """Refuse a call whose name is taken by another package or by an attribute of the handle."""
         taken = {name: other.manifest.name for other in self.packages for name in other.names}
         for name in loaded.names:

@@ -18,7 +18,7 @@ _SMALL_DISK = 3 * GIB  # below this, a root file system of 2 GiB does not fit be
 def capacity_of(folder: Path, image_space: str = "", overcommit: int = 1) -> dict[str, int]:
     """Return the virtual cores, and the GiB of memory and disk, that a node with this folder can offer.
 
-    ``image_space`` is as in `Options`. The disk is for volumes and for the roots of containers.
+    ``image_space`` is as in `MachineOptions`. The disk is for volumes and for the roots of containers.
     ``overcommit`` multiplies cores and memory. It does not multiply the disk, which is allocated at once.
     """
     usable = usable_disk(folder)

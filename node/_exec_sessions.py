@@ -20,7 +20,10 @@ _PAUSE = 0.02  # seconds between two removals, in which others get the locks
 
 
 class SessionSweeper:
-    """A session is abandoned once each ``podman exec`` that ran in its container at its first sight has ended."""
+    """Removes the abandoned exec sessions of podman.
+
+    A session is abandoned once each ``podman exec`` that ran in its container at its first sight has ended.
+    """
 
     def __init__(self, storage: Storage) -> None:
         self._storage = storage

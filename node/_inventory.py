@@ -16,8 +16,8 @@ from ..errors import InputError, Internal, PermissionDenied
 from ..models.manager import Manager
 from ..models.replies import InventoryReply
 from ..rules import parse_gwid
-from .trust._store import Origin, Text
-from .trust._verify import Trust
+from .trust._store import ReservationIdentity, SignedText
+from .trust._verify import SignatureVerifier
 
 logger = logging.getLogger(__name__)
 
@@ -25,16 +25,16 @@ _INTERVAL = 600.0  # seconds between two reports
 _RECOVERY_INTERVAL = 10.0  # the same while the server lacks something, or the node is not approved
 
 
-class Inventory:
-    """The reports of one node."""
+class InventoryReporter:
+    """Tells the server which workloads this node has, so that a restored store finds what it lacks."""
 
-    def __init__(self, manager: Manager, node_id: str, trust: Trust) -> None:
+    def __init__(self, manager: Manager, node_id: str, trust: SignatureVerifier) -> None:
         self._manager = manager
         self._node_id = node_id
         self._trust = trust
         self._due = -math.inf
         self._connections = 0  # how many the client had opened at the last report
-        self._discarded: set[Origin] = set()
+        self._discarded: set[ReservationIdentity] = set()
 
     def report(self, entries: Iterable[JournalEntry]) -> InventoryReply | None:
         """Report if that is due, or if the client has connected again: the server may have been restored meanwhile.
@@ -67,7 +67,7 @@ class Inventory:
         discarded = [entry for origin in sorted(self._discarded) for entry in reservations.get(origin, ())]
         return [schema.convert({**entry.workload, "to_delete": True}) for entry in discarded]
 
-    def _send(self, reservations: dict[Origin, list[JournalEntry]]) -> InventoryReply:
+    def _send(self, reservations: dict[ReservationIdentity, list[JournalEntry]]) -> InventoryReply:
         """Send the list, and the texts that the server asks for. Return its reply to the list."""
         texts = {origin: self._trust.get_text(origin) for origin in reservations}
         summaries = {origin: _summarize(origin, text) for origin, text in texts.items()}
@@ -80,7 +80,9 @@ class Inventory:
         self._discarded = {origin for origin in reservations if origin.reservation_id in reply.discarded}
         return reply
 
-    def _describe(self, origin: Origin, text: Text, entries: Sequence[JournalEntry]) -> dict[str, object]:
+    def _describe(
+        self, origin: ReservationIdentity, text: SignedText, entries: Sequence[JournalEntry]
+    ) -> dict[str, object]:
         """Return what the server needs to store a reservation again."""
         return {
             "json": text.json,
@@ -91,17 +93,17 @@ class Inventory:
         }
 
 
-def group_by_reservation(entries: Iterable[JournalEntry]) -> dict[Origin, list[JournalEntry]]:
-    reservations = defaultdict[Origin, list[JournalEntry]](list)
+def group_by_reservation(entries: Iterable[JournalEntry]) -> dict[ReservationIdentity, list[JournalEntry]]:
+    reservations = defaultdict[ReservationIdentity, list[JournalEntry]](list)
     for entry in entries:
         workload = entry.workload
         if entry.is_verified and entry.state != "deleted" and workload["user"].isdecimal():
             reservation_id = parse_gwid(workload["workload_id"]).reservation_id
-            reservations[Origin(reservation_id, int(workload["user"]), workload["created"])].append(entry)
+            reservations[ReservationIdentity(reservation_id, int(workload["user"]), workload["created"])].append(entry)
     return reservations
 
 
-def _summarize(origin: Origin, text: Text) -> dict[str, object]:
+def _summarize(origin: ReservationIdentity, text: SignedText) -> dict[str, object]:
     return {
         "reservation_id": origin.reservation_id,
         "customer_tid": origin.tid,
@@ -111,7 +113,7 @@ def _summarize(origin: Origin, text: Text) -> dict[str, object]:
     }
 
 
-def _describe_version(entry: JournalEntry, text: Text) -> dict[str, int]:
+def _describe_version(entry: JournalEntry, text: SignedText) -> dict[str, int]:
     """Return the latest version that the node has taken of a workload."""
     content = (entry.wanted or entry.workload)["content"]
     revision = revision_of(content, "number")

@@ -6,7 +6,7 @@ from pathlib import Path
 from weakref import WeakKeyDictionary
 
 from .system._proc import is_alive
-from .system._workload import Record
+from .system._workload import VersionRecord
 from .tasks._task import Task
 
 # Seconds for podman to say why a program has ended. A job gets longer, as it may have succeeded.
@@ -30,7 +30,7 @@ class Liveness:
             return False
         if time.monotonic() - task.started < _START_TIME or is_alive(self._monitors.get(workload.name, 0)):
             return False
-        return not (workload.load_record() or Record()).is_done
+        return not (workload.load_record() or VersionRecord()).is_done
 
     def fail_if_dead(self, task: Task) -> None:
         """Fail a task whose program has ended, if its thread still waits for podman."""

@@ -4,7 +4,7 @@ import math
 from dataclasses import dataclass
 from functools import partial
 
-from .backups._apps import Apps
+from .backups._apps import NodeApps
 from .containers._dependencies import Dependencies
 from .gateway._gateway import Gateway
 from .gateway._publisher import Publisher
@@ -13,15 +13,15 @@ from .network._log_server import LogServer
 from .network._networks import NetworkManager
 from .network._wireguard import NodeHosts
 from .network._wireguard_peers import Peers
-from .ssh import Ports
+from .ssh import SshSockets
 from .tasks._phases import TaskEvent
 from .tasks._task import State, Task, Tasks, seconds_until
-from .traffic._recorder import Recorder
+from .traffic._recorder import TrafficRecorder
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NetworkLifecycle:
-    """Its methods run in the thread of a task."""
+    """Sets up, maintains and deletes networks. Its methods run in the thread of a task."""
 
     tasks: Tasks
     networks: NetworkManager
@@ -29,9 +29,9 @@ class NetworkLifecycle:
     gateway: Gateway
     gateway_filter: GatewayFilter
     log_server: LogServer
-    ssh_ports: Ports
-    traffic: Recorder
-    apps: Apps
+    ssh_ports: SshSockets
+    traffic: TrafficRecorder
+    apps: NodeApps
     hosts_of: NodeHosts | None
 
     def run(self, task: Task) -> None:

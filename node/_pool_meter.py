@@ -13,10 +13,10 @@ from typing import NamedTuple
 from ..errors import in_words
 from ..rules.status import _pools as reports
 from ._volume_alarm import find_shortage, get_alarm_level
-from .backups._apps import Apps
-from .ssh._inside import runs
+from .backups._apps import NodeApps
+from .ssh._workload_access import runs
 from .system._cgroup import container_memory, find_cgroups, read_held_memory
-from .system._loop_disks import Fill, measure_fill
+from .system._loop_disks import DiskUsage, measure_fill
 from .system._pool import Pool
 from .system._proc import find_proc_folder
 from .tasks._task import Tasks
@@ -29,17 +29,20 @@ _WALK_STEP = 0.01  # if the use changes by this share of the pool, the next walk
 _WORKLOAD_FOLDER = re.compile(r"[0-9]+-[0-9]+\.[0-9]+\.[0-9]+")
 
 
-class Reading(NamedTuple):
-    """What the node tells the server."""
+class PoolReading(NamedTuple):
+    """What the apps use of the pool, as the node tells the server."""
 
-    report: reports.Pool
+    report: reports.PoolUsage
     warnings: tuple[str, ...] = ()
 
 
 class PoolMeter:
-    """It runs in a thread of its own, as a walk through a million files must not hold up a poll."""
+    """Measures what each app uses of the pool's disk and memory.
 
-    def __init__(self, pool: Pool, tasks: Tasks, apps: Apps) -> None:
+    It runs in a thread of its own, as a walk through a million files must not hold up a poll.
+    """
+
+    def __init__(self, pool: Pool, tasks: Tasks, apps: NodeApps) -> None:
         self._pool = pool
         self._tasks = tasks
         self._apps = apps
@@ -59,7 +62,7 @@ class PoolMeter:
                 logger.warning("the pool could not be measured: %s", in_words(error))
             closed.wait(interval)
 
-    def _walk_if_due(self, fill: Fill) -> None:
+    def _walk_if_due(self, fill: DiskUsage) -> None:
         names = {path.name for path in self._pool.mountpoint.iterdir() if _WORKLOAD_FOLDER.fullmatch(path.name)}
         has_moved = abs(_count_used(fill) - self._used_at_walk) >= _WALK_STEP * fill.max_bytes
         if has_moved or names != self._folders.keys() or time.monotonic() - self._walked >= _WALK_INTERVAL:
@@ -70,9 +73,9 @@ class PoolMeter:
             self._walked = time.monotonic()
             self._used_at_walk = _count_used(fill)
 
-    def _read(self, fill: Fill, earlier_warnings: tuple[str, ...]) -> Reading:
+    def _read(self, fill: DiskUsage, earlier_warnings: tuple[str, ...]) -> PoolReading:
         memory = self._measure_memory()
-        report = reports.Pool(
+        report = reports.PoolUsage(
             cores=os.cpu_count() or 1,
             memory=container_memory() // _MIB,
             used_memory=memory.total() // _MIB,
@@ -85,7 +88,7 @@ class PoolMeter:
             warnings.append("pool")
         if 0 < report.memory * get_alarm_level(is_raised="memory" in earlier_warnings) <= report.used_memory:
             warnings.append("memory")
-        return Reading(report, tuple(warnings))
+        return PoolReading(report, tuple(warnings))
 
     def _measure_memory(self) -> Counter[int]:
         """Return the bytes that the containers of each reservation hold."""
@@ -95,7 +98,7 @@ class PoolMeter:
                 memory[task.workload.reservation_id] += read_held_memory(find_cgroups(find_proc_folder(task.pid)))
         return memory
 
-    def _list_apps(self, memory: Counter[int], fill: Fill) -> tuple[reports.PoolApp, ...]:
+    def _list_apps(self, memory: Counter[int], fill: DiskUsage) -> tuple[reports.PoolApp, ...]:
         """Return the apps that take the largest shares of the disk or of the memory, in that order."""
         disk = Counter[int]()
         for folder, amount in self._folders.items():
@@ -112,15 +115,15 @@ class PoolMeter:
         )
 
 
-def _lacks_inodes(fill: Fill) -> bool:
+def _lacks_inodes(fill: DiskUsage) -> bool:
     """Return whether many small files fill the pool. Then their number tells which app does that."""
     return find_shortage(fill, is_raised=True) == "files"
 
 
-def _as_bytes(files: int, fill: Fill) -> int:
+def _as_bytes(files: int, fill: DiskUsage) -> int:
     """Return the share of the pool that some inodes stand for."""
     return files * fill.max_bytes // fill.max_files
 
 
-def _count_used(fill: Fill) -> int:
+def _count_used(fill: DiskUsage) -> int:
     return _as_bytes(fill.used_files, fill) if _lacks_inodes(fill) else fill.used_bytes

@@ -5,12 +5,12 @@ from collections.abc import Mapping
 from ..client.agent._journal import JournalEntry
 from ..client.agent._types import revision_of
 from ..rules import WorkloadKind, options_in
-from .backups._app import App
+from .backups._app import NodeApp
 from .backups._manifest import GoodVersion
-from .trust._verify import Trust
+from .trust._verify import SignatureVerifier
 
 
-def note_versions(app: App, entries: Mapping[str, JournalEntry], trust: Trust) -> None:
+def note_versions(app: NodeApp, entries: Mapping[str, JournalEntry], trust: SignatureVerifier) -> None:
     """Give an app the versions that its snapshots describe. ``entries`` are its own, by global id."""
     versions = {}
     for gwid, entry in entries.items():
@@ -27,7 +27,7 @@ def note_versions(app: App, entries: Mapping[str, JournalEntry], trust: Trust) -
     app.versions = versions
 
 
-def note_cancelled_restore(app: App, entries: Mapping[str, JournalEntry]) -> None:
+def note_cancelled_restore(app: NodeApp, entries: Mapping[str, JournalEntry]) -> None:
     """End a restore whose revision the agent has cancelled, so that nothing waits for it."""
     backup = entries.get(app.revision.backup_id)
     restore = app.pending

@@ -11,7 +11,7 @@ from graphlib import CycleError, TopologicalSorter
 
 from ..rules import DEFAULT_GRACE_PERIOD
 from .containers._commands import end_process, pidfd_of
-from .ssh._inside import runs
+from .ssh._workload_access import runs
 from .tasks._task import Task
 
 logger = logging.getLogger(__name__)

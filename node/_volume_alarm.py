@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from ..rules import FULL
 from .system._disks import is_pooled
-from .system._loop_disks import Fill, measure_fill
+from .system._loop_disks import DiskUsage, measure_fill
 from .tasks._task import Task
 
 _ALARM_AT = 0.9
@@ -16,7 +16,7 @@ def get_alarm_level(*, is_raised: bool) -> float:
     return _ALARM_ENDS_AT if is_raised else _ALARM_AT
 
 
-def find_shortage(fill: Fill, *, is_raised: bool) -> str:
+def find_shortage(fill: DiskUsage, *, is_raised: bool) -> str:
     """Return what a file system has nearly used up: ``bytes``, ``files``, or nothing."""
     level = get_alarm_level(is_raised=is_raised)
     if 0 < level * fill.max_bytes <= fill.used_bytes:  # a tmpfs can be without a limit

@@ -21,7 +21,10 @@ from .uploads._volume import CodeVolume
 
 @dataclass(frozen=True, slots=True)
 class VolumeLifecycle:
-    """`run` is the work of a task. `pause_users` and `end_users` start tasks, so only the agent's thread calls them."""
+    """Mounts and grows volumes.
+
+    `run` is the work of a task. `pause_users` and `end_users` start tasks, so only the agent's thread calls them.
+    """
 
     _tasks: Tasks
     _lifecycle: ContainerLifecycle

@@ -4,7 +4,7 @@ from ._conversion import Numeric, check_size, closest, near_miss, read_numeric
 from ._draft import read_tables
 from ._kinds import NOT_SET, NOT_SET_64, Enumeration, Kind
 from ._property import Property
-from ._registry import Block, Blocks, Reference, Registry, read_blocks
+from ._registry import DocstringSchemas, Registry, SchemaBlock, SchemaReference, read_blocks
 from ._schema import Schema, schema_of, to_dict, to_human, to_json
 from ._structs import MASK, SECRET_FIELDS, is_secret
 
@@ -13,15 +13,15 @@ __all__ = [
     "NOT_SET",
     "NOT_SET_64",
     "SECRET_FIELDS",
-    "Block",
-    "Blocks",
+    "DocstringSchemas",
     "Enumeration",
     "Kind",
     "Numeric",
     "Property",
-    "Reference",
     "Registry",
     "Schema",
+    "SchemaBlock",
+    "SchemaReference",
     "check_size",
     "closest",
     "is_secret",

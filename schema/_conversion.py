@@ -33,7 +33,7 @@ type Value = Any
 """The value of a property, an object of a schema, or JSON data. Its type is only known at run time."""
 
 
-class Refusal(Exception):
+class InvalidValue(Exception):
     """A value is not valid. ``message`` does not quote it, as it can be secret."""
 
     def __init__(self, message: str, quoting: str = "") -> None:
@@ -63,7 +63,7 @@ class Conversion:
     def now(self, text: str) -> int:
         """Return the time that relative dates count from, the same for the whole conversion."""
         if self._clock is None:
-            raise Refusal("must be a full date", f"; {shown(text)} counts from the current time")
+            raise InvalidValue("must be a full date", f"; {shown(text)} counts from the current time")
         return self._clock()
 
     def part(self, read: Callable[[Any, Conversion, str], Value], value: object, path: str) -> Value:
@@ -72,7 +72,7 @@ class Conversion:
             return UNSET  # without reading it, as a list can contain itself
         try:
             return read(value, self, path)
-        except Refusal as refusal:
+        except InvalidValue as refusal:
             message = str(refusal) if self.quotes else refusal.message
             self.problems.append(Problem(message, path=path.removeprefix(".")))
             if len(self.problems) == _MAX_PROBLEMS:
@@ -175,7 +175,7 @@ _SLASHED = (
 
 
 class Numeric(NamedTuple):
-    """The parts of an ``(N)`` value."""
+    """The parts of a value of the schema type ``(N)``: an amount, and its currency or percent sign."""
 
     amount: Decimal  # the number in front; for a percentage ``10%`` it is 10
     currency: str = ""  # the currency in upper case; empty if there is none
@@ -191,21 +191,21 @@ class Numeric(NamedTuple):
 def checked_text(value: object) -> str:
     """Return a string as a plain `str`, as msgspec does not encode subclasses. Refuse invalid Unicode."""
     if not isinstance(value, str):
-        raise Refusal("must be a text", f", not {shown(value)}")
+        raise InvalidValue("must be a text", f", not {shown(value)}")
     text = str.__str__(value)
     try:
         text.encode()
     except UnicodeEncodeError as error:
-        raise Refusal("has a lone surrogate (half a character), which cannot be encoded as UTF-8") from error
+        raise InvalidValue("has a lone surrogate (half a character), which cannot be encoded as UTF-8") from error
     return text
 
 
 def finite(value: object) -> float:
     """Return a number as a float."""
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise Refusal("must be a number", f", not {shown(value)}")
+        raise InvalidValue("must be a number", f", not {shown(value)}")
     if not abs(value) <= sys.float_info.max:  # also true for NaN
-        raise Refusal("must be a finite number", f", not {shown(value)}")
+        raise InvalidValue("must be a finite number", f", not {shown(value)}")
     return float(value)
 
 
@@ -219,7 +219,7 @@ def read_numeric(text: str) -> Numeric:
     """
     try:
         return _parse_amount(checked_text(text))
-    except Refusal as refusal:
+    except InvalidValue as refusal:
         raise InputError(str(refusal)) from refusal
 
 
@@ -229,12 +229,12 @@ def normalized_amount(value: object) -> str:
         return str(_parse_amount(checked_text(value)))
     if isinstance(value, Decimal):
         if not value.is_finite() or abs(value.adjusted()) > _MAX_DIGITS:
-            raise Refusal(f"must be a number of at most {_MAX_DIGITS} digits")
+            raise InvalidValue(f"must be a number of at most {_MAX_DIGITS} digits")
         return str(_parse_amount(str(Numeric(value))))
     number = finite(value)
     digits = format(Decimal(value if isinstance(value, int) else repr(number)), "f")
     if len(digits) > _MAX_DIGITS:
-        raise Refusal(f"must be a number of at most {_MAX_DIGITS} digits", f", not {shown(value)}")
+        raise InvalidValue(f"must be a number of at most {_MAX_DIGITS} digits", f", not {shown(value)}")
     return str(_parse_amount(digits))
 
 
@@ -242,7 +242,7 @@ def _parse_amount(text: str) -> Numeric:
     match = re.fullmatch(_AMOUNT, text.strip()) if len(text.strip()) <= _MAX_AMOUNT_LENGTH else None
     number, scale, unit = match.groups(default="") if match else ("", "", "")
     if not number or len(number) > (_MAX_DIGITS_SCALED if scale else _MAX_DIGITS) or (scale and unit == "%"):
-        raise Refusal("must be a number, or an amount such as '10 USD', '1k' or '10%'", f", not {shown(text)}")
+        raise InvalidValue("must be a number, or an amount such as '10 USD', '1k' or '10%'", f", not {shown(text)}")
     return Numeric(Decimal(number) * _SCALES[scale.lower()], unit.upper().replace("%", ""), percent=unit == "%")
 
 
@@ -274,8 +274,8 @@ def read_date(text: str, conversion: Conversion) -> int:
         if slashed := re.fullmatch(_SLASHED, text.lower()):
             return _read_slashed(slashed, text, conversion)
     except (ValueError, OverflowError) as error:
-        raise Refusal(wanted, f"; {shown(text)} is not a valid day or time") from error
-    raise Refusal(wanted, f", not {shown(text)}")
+        raise InvalidValue(wanted, f"; {shown(text)} is not a valid day or time") from error
+    raise InvalidValue(wanted, f", not {shown(text)}")
 
 
 def _read_slashed(match: re.Match[str], text: str, conversion: Conversion) -> int:

@@ -46,7 +46,7 @@ class SchemaLine(msgspec.Struct, frozen=True):
     line: int
 
 
-class Draft(msgspec.Struct, eq=False):
+class UnparsedSchema(msgspec.Struct, eq=False):
     """A schema before its properties are parsed."""
 
     url_text: str  # as written, for the md5
@@ -61,7 +61,7 @@ class Draft(msgspec.Struct, eq=False):
         return self.url_text.partition("#")[0].strip().strip("\"'").strip().lower()
 
 
-Read = tuple[list[Draft], list[Problem]]
+Read = tuple[list[UnparsedSchema], list[Problem]]
 
 
 def read_folder(folder: Traversable | Path) -> tuple[list[tuple[str, str]], list[Problem]]:
@@ -106,7 +106,7 @@ def _model_files(
 def read_text_form(text: str, source: str, *, url: str = "", lines_before: int = 0) -> Read:
     """Read the original text form: ``@url = …`` lines, each followed by a line per property."""
     lines = text.split("\n")
-    drafts = [Draft(url, source, lines_before + 1, "")] if url else []
+    drafts = [UnparsedSchema(url, source, lines_before + 1, "")] if url else []
     problems = []
     for number, line in enumerate(map(str.strip, lines), 1):
         source_line = lines_before + number
@@ -116,7 +116,7 @@ def read_text_form(text: str, source: str, *, url: str = "", lines_before: int =
             continue
         if named := _URL.fullmatch(line):
             comments = comments_at(lines, number, named[1].partition("#")[2])
-            drafts.append(Draft(named[1], source, source_line, comments))
+            drafts.append(UnparsedSchema(named[1], source, source_line, comments))
             continue
         if key.lower().startswith("@url"):
             message = "write an @url line as: @url = some.url.1"
@@ -220,7 +220,7 @@ def _read_toml(text: str, source: str) -> Read:
         toml = TomlText(text, source)
     except SchemaError as error:
         return [], list(error.errors)
-    drafts: list[Draft] = []
+    drafts: list[UnparsedSchema] = []
     problems: list[Problem] = []
     for url, table in toml.tables.items():
         if not isinstance(table, dict) or ("." not in url and any(isinstance(each, dict) for each in table.values())):
@@ -233,7 +233,7 @@ def _read_toml(text: str, source: str) -> Read:
                 entries.append(SchemaLine(key, value, toml.comments(path), toml.line(path)))
             else:
                 problems.append(Problem(_NO_STRING, f"{field_name(url)}.{field_name(key)}", source, toml.line(path)))
-        drafts.append(Draft(url, source, toml.line(url), toml.comments(url), entries))
+        drafts.append(UnparsedSchema(url, source, toml.line(url), toml.comments(url), entries))
     return drafts, problems
 
 

@@ -18,7 +18,7 @@ from msgspec import UNSET, Meta, UnsetType
 from ..common.words import shown
 from ._conversion import (
     Conversion,
-    Refusal,
+    InvalidValue,
     Value,
     checked_text,
     finite,
@@ -89,7 +89,7 @@ class Kind:
             return self.blank
         kept = self.take(value)
         if kept is None:
-            raise Refusal(f"must be {self.wanted}", f", not {shown(value)}")
+            raise InvalidValue(f"must be {self.wanted}", f", not {shown(value)}")
         return kept
 
     def read_default(self, text: str) -> Value:
@@ -97,11 +97,11 @@ class Kind:
         return self.read_alone(self.default(text))
 
     def read_alone(self, value: object, depth: int = 0) -> Value:
-        """Convert a value on its own; an error in one of its parts raises `Refusal` too."""
+        """Convert a value on its own; an error in one of its parts raises `InvalidValue` too."""
         conversion = Conversion(depth=depth)
         kept = self.read(value, conversion, "")
         if conversion.problems:
-            raise Refusal(conversion.problems[0].message)
+            raise InvalidValue(conversion.problems[0].message)
         return kept
 
     def empty(self) -> Value:
@@ -125,10 +125,10 @@ def hooked_type(name: str, basis: type, convert: Callable[[Any], Value]) -> type
 def run_hook(expected: Any, value: object) -> Value:  # noqa: ANN401 - a type of `hooked_type`
     """Convert a value of a `hooked_type` for msgspec. Values refused here are left to `Schema.read_object`."""
     if isinstance(value, str) and len(value) > _MAX_CACHED_LENGTH:
-        raise Refusal("is too long to be cached")
+        raise InvalidValue("is too long to be cached")
     kept = expected.convert(value)
     if kept is UNSET:
-        raise Refusal("means the default of the property, which is not known here")
+        raise InvalidValue("means the default of the property, which is not known here")
     return kept
 
 
@@ -140,7 +140,7 @@ def _int_in(lowest: int, highest: int, allowed: str = "", step: int = 1) -> Call
         if isinstance(number, bool) or not isinstance(number, int):
             return None
         if not lowest <= number <= highest:
-            raise Refusal(f"must be {allowed or f'from {lowest} to {highest}'}", f", not {shown(value)}")
+            raise InvalidValue(f"must be {allowed or f'from {lowest} to {highest}'}", f", not {shown(value)}")
         return int(number) - int(number) % step
 
     return convert
@@ -321,18 +321,18 @@ class EnumerationKind(Kind):
         names = ", ".join(f"'{member}'" for member in self.members)
         last = len(self.members) - 1
         allowed = f"one of {names} (or its number, 0 to {last})" if last else f"{names} (or its number, 0)"
-        raise Refusal(f"must be {allowed}", f", not {shown(value)}{guess}")
+        raise InvalidValue(f"must be {allowed}", f", not {shown(value)}{guess}")
 
 
 def _make(title: str, names: list[str]) -> type[Enumeration]:
     if not all(names):
-        raise Refusal('an (E) lists its values, as "create,sign,pay" (E)')
+        raise InvalidValue('an (E) lists its values, as "create,sign,pay" (E)')
     if len({name.casefold() for name in names}) < len(names):
-        raise Refusal("an (E) has a value twice; upper and lower case count as the same")
+        raise InvalidValue("an (E) has a value twice; upper and lower case count as the same")
     try:
         made = cast(Any, Enumeration)(title, {name: number for number, name in enumerate(names)})
     except ValueError, TypeError:
         made = ()
     if len(made) < len(names):
-        raise Refusal("an (E) has a value that Python reserves: 'mro', or a name that begins with _")
+        raise InvalidValue("an (E) has a value that Python reserves: 'mro', or a name that begins with _")
     return cast(type[Enumeration], made)

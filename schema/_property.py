@@ -13,8 +13,8 @@ from msgspec import UNSET, to_builtins
 
 from ..common.words import brief, shown
 from ..errors import Problem
-from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, checked_text, field_name, near_miss
-from ._draft import Draft, SchemaLine
+from ._conversion import MAXIMUM_DEPTH, Conversion, InvalidValue, Value, checked_text, field_name, near_miss
+from ._draft import SchemaLine, UnparsedSchema
 from ._kinds import SCALARS, EnumerationKind, Kind, hooked_type
 
 _ITEM = re.compile(r"""\s*+(?:"([^"]*)"\s*+|'([^']*)'\s*+|([^,"']*))(?:,|$)""")  # a comma in quotes does not separate
@@ -34,12 +34,12 @@ class ListKind(Kind):
 
     def read(self, value: object, conversion: Conversion, place: str) -> Value:
         if not isinstance(value, list | tuple):
-            raise Refusal("must be a list", f", not {shown(value)}")
+            raise InvalidValue("must be a list", f", not {shown(value)}")
         return [conversion.part(self._read_item, item, f"{place}[{index}]") for index, item in enumerate(value)]
 
     def _read_item(self, item: object, conversion: Conversion, path: str) -> Value:
         if item is None:
-            raise Refusal("must not be null: a list holds values only")
+            raise InvalidValue("must not be null: a list holds values only")
         kept = self.element.read(item, conversion, path)
         return self.element.draw() if kept is UNSET else kept
 
@@ -60,7 +60,7 @@ def _split(text: str) -> list[str]:
     while position < len(inner):
         match = _ITEM.match(inner, position)
         if match is None:
-            raise Refusal("must be a list such as [1, 2] or 'a, b'", f", not {shown(text)}")
+            raise InvalidValue("must be a list such as [1, 2] or 'a, b'", f", not {shown(text)}")
         items.append("".join(match.groups(default="")).strip())
         position = match.end()
     return [item for item in items if item]
@@ -84,9 +84,9 @@ class FreeKind(Kind):
         schema = getattr(type(data), "__schema__", None)
         data = schema.to_dict(data) if schema else data  # an object of a schema is converted to its data
         if self._basis is dict and not isinstance(data, _MAPPINGS):
-            raise Refusal("must be an object", f", not {shown(value)}")
+            raise InvalidValue("must be an object", f", not {shown(value)}")
         if isinstance(data, str):
-            raise Refusal("must be a JSON value other than a text, or the JSON text of one")
+            raise InvalidValue("must be a JSON value other than a text, or the JSON text of one")
         return UNSET if data is None else _read_plain(data, conversion, place)
 
 
@@ -99,13 +99,13 @@ def _parse(text: str) -> Value:
     try:
         return json.loads(checked_text(text))
     except (ValueError, RecursionError) as error:
-        raise Refusal("must be JSON text", f", not {shown(text)}") from error
+        raise InvalidValue("must be JSON text", f", not {shown(text)}") from error
 
 
 def _read_plain(value: object, conversion: Conversion, path: str) -> Value:
     """Return a copy of JSON data; errors in its parts are recorded with their path."""
     if conversion.depth > MAXIMUM_DEPTH:
-        raise Refusal(f"must not be nested more than {MAXIMUM_DEPTH} deep")
+        raise InvalidValue(f"must not be nested more than {MAXIMUM_DEPTH} deep")
     if isinstance(value, str):
         return checked_text(value)
     if value is None or isinstance(value, bool):
@@ -115,7 +115,7 @@ def _read_plain(value: object, conversion: Conversion, path: str) -> Value:
     if isinstance(value, float) and math.isfinite(value):
         return float(value)
     if not isinstance(value, (*_MAPPINGS, list, tuple)):
-        raise Refusal("must be a JSON value", f", not {shown(value)}")
+        raise InvalidValue("must be a JSON value", f", not {shown(value)}")
     conversion.depth += 1
     kept: Value = {}
     if isinstance(value, _MAPPINGS):
@@ -131,8 +131,8 @@ def _read_plain(value: object, conversion: Conversion, path: str) -> Value:
 def _read_key(key: object, _conversion: Conversion, _path: str) -> str:
     try:
         return checked_text(key)
-    except Refusal as refusal:
-        raise Refusal(f"has a key that {refusal}") from refusal
+    except InvalidValue as refusal:
+        raise InvalidValue(f"has a key that {refusal}") from refusal
 
 
 FREE_DATA = {"dict": FreeKind("dict", dict), "json": FreeKind("json", object)}
@@ -185,8 +185,8 @@ class Property:
         return tuple(map(str, self.kind.members)) if isinstance(self.kind, EnumerationKind) else ()
 
 
-class Expression(NamedTuple):
-    """The parts of an expression."""
+class PropertyExpression(NamedTuple):
+    """The parts of a property's line in a schema: its default, its type and its markers."""
 
     default: str  # without the quotes around all of it
     quoted: bool  # whether it begins with a quote
@@ -197,7 +197,9 @@ class Expression(NamedTuple):
     text: str  # everything as written, without the comment
 
 
-def read_lines(draft: Draft, objects_of: ObjectsOf, problems: list[Problem]) -> tuple[tuple[Property, ...], str]:
+def read_lines(
+    draft: UnparsedSchema, objects_of: ObjectsOf, problems: list[Problem]
+) -> tuple[tuple[Property, ...], str]:
     """Return the properties of a draft, and the normalized text for its md5."""
     found: dict[str, Property] = {}
     text = [f"@url = {draft.url_text}"]
@@ -213,15 +215,17 @@ def read_lines(draft: Draft, objects_of: ObjectsOf, problems: list[Problem]) -> 
             given, name, index = _split_key(entry.key)
             number = len(numbers) if given is None else given
             if given is None and numbered:
-                raise Refusal("has no number, but the line before it has")
+                raise InvalidValue("has no number, but the line before it has")
             if number in numbers or number >= count:
-                raise Refusal(f"the number {number} is taken or too high: {count} properties have 0 to {count - 1}")
+                raise InvalidValue(
+                    f"the number {number} is taken or too high: {count} properties have 0 to {count - 1}"
+                )
             numbers.add(number)
             numbered = given is not None
             if name in found:
-                raise Refusal(f"'{name}' is defined twice, first on line {found[name].line}")
+                raise InvalidValue(f"'{name}' is defined twice, first on line {found[name].line}")
             found[name] = _read_property(entry, name, index, objects_of)
-        except Refusal as error:
+        except InvalidValue as error:
             problems.append(Problem(str(error), f"{brief(draft.url)}.{field_name(name)}", draft.source, entry.line))
             continue
         key = entry.key.partition(":")[2].lstrip(": ") if ":" in entry.key else entry.key
@@ -245,7 +249,7 @@ def _split_key(key: str) -> tuple[int | None, str, str]:
     match = _KEY.fullmatch(key)
     ordinal, unique, name, index = match.group("ordinal", "unique", "name", "index") if match else (None, "", key, "")
     if len(index) > 3 or (unique and index):
-        raise Refusal(f"the marker of '{key}' must be one of name*, name**, name*** and &name")
+        raise InvalidValue(f"the marker of '{key}' must be one of name*, name**, name*** and &name")
     return None if ordinal is None else int(ordinal), name.rstrip(), unique or index
 
 
@@ -266,7 +270,7 @@ def _make_property(entry: SchemaLine, name: str, index: str, objects_of: Objects
     expression = read_expression(entry.value)
     kind = _make_kind(expression.type or _inferred(expression), expression, name, objects_of)
     if expression.reference and not kind.url:
-        raise Refusal(f"a !reference needs (O) or (LO), not ({kind.name})")
+        raise InvalidValue(f"a !reference needs (O) or (LO), not ({kind.name})")
     return Property(
         name=name,
         kind=kind,
@@ -282,17 +286,17 @@ def _make_property(entry: SchemaLine, name: str, index: str, objects_of: Objects
 
 def _check_name(name: str) -> None:
     if name == "id":
-        raise Refusal("the name 'id' is reserved for the number of a stored object")
+        raise InvalidValue("the name 'id' is reserved for the number of a stored object")
     is_python = keyword.iskeyword(name) or (name.startswith("__") and name.endswith("__"))
     if is_python or not name.isidentifier() or not name.isascii():
-        raise Refusal(
+        raise InvalidValue(
             f"'{name}' is not a valid name: use letters, digits and _, no digit at the beginning, "
             "and no name that Python reserves, such as class or __doc__"
         )
 
 
 def _make_kind(
-    letters: str, expression: Expression, name: str, objects_of: ObjectsOf | None, *, listed: bool = False
+    letters: str, expression: PropertyExpression, name: str, objects_of: ObjectsOf | None, *, listed: bool = False
 ) -> Kind:
     whole = expression.type
     if letters in _KINDS:
@@ -300,26 +304,28 @@ def _make_kind(
     if objects_of and letters in _OBJECTS:
         url = expression.reference or expression.default.strip().lower()
         if not url:
-            raise Refusal(f"({whole.upper()}) needs the schema of its objects, as in ({whole.upper()}) !some.url.1")
+            raise InvalidValue(
+                f"({whole.upper()}) needs the schema of its objects, as in ({whole.upper()}) !some.url.1"
+            )
         return objects_of(url)
     if letters in _REFUSED:
-        raise Refusal(f"the type ({whole}) is not supported as a field: {_REFUSED[letters]}")
+        raise InvalidValue(f"the type ({whole}) is not supported as a field: {_REFUSED[letters]}")
     if letters in _ENUMERATIONS:
         if listed:
-            raise Refusal("a list of enumerations is not part of the language; use (LS) or (LI)")
+            raise InvalidValue("a list of enumerations is not part of the language; use (LS) or (LI)")
         names = [value.strip().strip("\"'") for value in expression.default.split(",")]
         return EnumerationKind(name.title().replace("_", ""), names)
     if letters.startswith("l") and not listed:
         element = "s" if letters in _LISTS else letters[1:].strip()
         return ListKind(_make_kind(element, expression, name, objects_of, listed=True))
-    raise Refusal(f"there is no type ({whole}){near_miss(whole, (*_KINDS, *_ENUMERATIONS, *_OBJECTS, *_LISTS))}")
+    raise InvalidValue(f"there is no type ({whole}){near_miss(whole, (*_KINDS, *_ENUMERATIONS, *_OBJECTS, *_LISTS))}")
 
 
-def _inferred(expression: Expression) -> str:
+def _inferred(expression: PropertyExpression) -> str:
     """Return the letters of the type that a default without a type implies."""
     default = expression.default
     if expression.reference:
-        raise Refusal("a !reference needs (O) or (LO)")
+        raise InvalidValue("a !reference needs (O) or (LO)")
     if "\\n" in default:
         return "multiline"
     if expression.quoted or not default:
@@ -332,39 +338,39 @@ def _inferred(expression: Expression) -> str:
         return "ls"
     if default.isascii() and default.isdigit():
         return "i"
-    raise Refusal(f"'{default}' needs a type, as in: {default} (S)")
+    raise InvalidValue(f"'{default}' needs a type, as in: {default} (S)")
 
 
-def _read_default(kind: Kind, expression: Expression) -> Value:
+def _read_default(kind: Kind, expression: PropertyExpression) -> Value:
     """Return the default of a property; for ``(E)``, and for objects without ``!``, the text has another meaning."""
     text = expression.default.strip()
     if expression.parted and not isinstance(kind, EnumerationKind | ListKind):
-        raise Refusal(f"the default {text} has quotes inside quotes")
+        raise InvalidValue(f"the default {text} has quotes inside quotes")
     if isinstance(kind, EnumerationKind) or (kind.url and not expression.reference):
         text = ""
     try:
         default = kind.read_default(text) if text else UNSET
-    except Refusal as refusal:
-        raise Refusal(f"the default {refusal}") from refusal
+    except InvalidValue as refusal:
+        raise InvalidValue(f"the default {refusal}") from refusal
     return kind.empty() if default is UNSET else default
 
 
 @lru_cache(4096)
-def read_expression(text: str) -> Expression:
+def read_expression(text: str) -> PropertyExpression:
     """Split an expression into its parts; ``#``, ``!`` and parentheses in quotes are text."""
     parts = _PARTS.match(text)
     assert parts is not None  # noqa: S101  (every part may be empty)
     rest = text[parts.end() :].strip()
     if parts.end() == parts.end("default") and rest[:1] in ("'", '"'):
-        raise Refusal(f"a {rest[0]} is not closed")
+        raise InvalidValue(f"a {rest[0]} is not closed")
     if rest and not rest.startswith("#"):
-        raise Refusal(f"'{rest}' is neither a type, nor a !reference, nor a # comment")
+        raise InvalidValue(f"'{rest}' is neither a type, nor a !reference, nor a # comment")
     if parts["mark"] and not parts["reference"]:
-        raise Refusal("a ! needs the url of a schema after it")
+        raise InvalidValue("a ! needs the url of a schema after it")
     default = parts["default"].strip()
     quoted = default[:1] in ("'", '"')
     whole = quoted and len(default) > 1 and default.find(default[0], 1) == len(default) - 1
-    return Expression(
+    return PropertyExpression(
         default=default[1:-1] if whole else default,
         quoted=quoted,
         parted=quoted and not whole,

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ..common.words import brief
 from ..errors import InputError, Problem, SchemaError
-from ._conversion import Refusal, checked_text, near_miss
-from ._draft import Draft, read_folder, read_schemas, read_text_form
+from ._conversion import InvalidValue, checked_text, near_miss
+from ._draft import UnparsedSchema, read_folder, read_schemas, read_text_form
 from ._property import read_lines
 from ._schema import ObjectKind, Schema, StructMaker, schema_of
 
@@ -30,7 +30,7 @@ _MIN_URL_LENGTH = 6
 _MAX_GUESSES = 10  # each searches all urls
 
 
-class Reference(NamedTuple):
+class SchemaReference(NamedTuple):
     """A docstring block that names a schema instead of listing fields."""
 
     url: str
@@ -38,28 +38,28 @@ class Reference(NamedTuple):
     line: int  # its line there, from 1
 
 
-class Block(NamedTuple):
-    """The text between two fences."""
+class SchemaBlock(NamedTuple):
+    """A schema between two code fences in a docstring."""
 
     text: str  # without common indentation
     line: int  # how many lines of the docstring come before it
 
 
-class Blocks(NamedTuple):
+class DocstringSchemas(NamedTuple):
     """The blocks of a docstring, and the help text without them."""
 
-    input: Block | None  # ``in``
-    output: Block | None  # ``out``
-    acl: Block | None
+    input: SchemaBlock | None  # ``in``
+    output: SchemaBlock | None  # ``out``
+    acl: SchemaBlock | None
     help: str  # the docstring without its blocks
 
 
-def read_blocks(docstring: str) -> Blocks:
+def read_blocks(docstring: str) -> DocstringSchemas:
     """Split a docstring into its blocks, fenced by three backticks or three quotes.
 
     Fences with another name than ``in``, ``out`` or ``acl``, such as ``python``, belong to the help.
     """
-    blocks: dict[str, Block] = {}
+    blocks: dict[str, SchemaBlock] = {}
     problems: list[Problem] = []
     help_lines: list[str] = []
     lines = iter(enumerate(docstring.split("\n"), 1))  # no other character ends a line of Python source
@@ -77,10 +77,10 @@ def read_blocks(docstring: str) -> Blocks:
             problems.append(Problem(f"the block '{opened['name']}' is not closed", line=number))
         if opened["name"] in blocks:
             problems.append(Problem(f"there are two blocks '{opened['name']}'", line=number))
-        blocks[opened["name"]] = Block(textwrap.dedent("\n".join(inside)), number)
+        blocks[opened["name"]] = SchemaBlock(textwrap.dedent("\n".join(inside)), number)
     SchemaError.raise_if_any(problems)
     help_text = re.sub(r"\n{3,}", "\n\n", inspect.cleandoc("\n".join(help_lines))).strip()
-    return Blocks(blocks.get("in"), blocks.get("out"), blocks.get("acl"), help_text)
+    return DocstringSchemas(blocks.get("in"), blocks.get("out"), blocks.get("acl"), help_text)
 
 
 class Registry:
@@ -96,7 +96,7 @@ class Registry:
         self._maker = StructMaker(self.get, self._reduce)
         self._by_md5: dict[str, Schema] = {}
         self._by_url: dict[str, Schema] = {}
-        self._references: list[Reference] = []
+        self._references: list[SchemaReference] = []
         self._later: dict[Callable[[Registry], object], bool] = {}  # with whether each has run
         self._later_lock = threading.RLock()
         self._is_catching_up = False
@@ -141,7 +141,7 @@ class Registry:
         """
         return self._register(self._read_texts(*read_folder(folder)), documents=True, all_ids=all_ids)
 
-    def add_block(self, text: str, *, url: str, source: str, line: int = 0) -> Schema | Reference:
+    def add_block(self, text: str, *, url: str, source: str, line: int = 0) -> Schema | SchemaReference:
         """Register a docstring block: fields in the text form, or one ``!url``. Its objects have no ``id``.
 
         Arguments:
@@ -157,7 +157,7 @@ class Registry:
         lines = [(number, content) for number, content in lines if content and not content.startswith("#")]
         if len(lines) == 1 and lines[0][1].startswith("!"):
             number, target = lines[0]
-            reference = Reference(target[1:].partition("#")[0].strip().lower(), source, number)
+            reference = SchemaReference(target[1:].partition("#")[0].strip().lower(), source, number)
             self._references.append(reference)
             return reference
         drafts, problems = read_text_form(text, source, url=url, lines_before=line)
@@ -248,11 +248,11 @@ class Registry:
 
     def _read_texts(self, texts: list[tuple[str, str]], problems: list[Problem]) -> list[Schema]:
         self._catch_up()  # so that the newest text of a url wins
-        drafts: list[Draft] = []
+        drafts: list[UnparsedSchema] = []
         for text, source in texts:
             try:
                 checked_text(text)
-            except Refusal as refusal:
+            except InvalidValue as refusal:
                 problems.append(Problem(str(refusal), source=source))
                 continue
             clean = text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n").replace("\xa0", " ")
@@ -261,13 +261,13 @@ class Registry:
             problems += errors
         return self._read(drafts, problems)
 
-    def _read(self, drafts: list[Draft], problems: list[Problem]) -> list[Schema]:
+    def _read(self, drafts: list[UnparsedSchema], problems: list[Problem]) -> list[Schema]:
         """Return the schemas of drafts. Raises `SchemaError` for ``problems`` and for errors in the drafts."""
         schemas = [self._schema_of(draft, problems) for draft in drafts]
         SchemaError.raise_if_any(problems)
         return schemas
 
-    def _schema_of(self, draft: Draft, problems: list[Problem]) -> Schema:
+    def _schema_of(self, draft: UnparsedSchema, problems: list[Problem]) -> Schema:
         if len(draft.url) < _MIN_URL_LENGTH or " " in draft.url or not draft.url.isprintable():
             message = (
                 f"'{brief(draft.url)}' is not a url: use {_MIN_URL_LENGTH} or more printable characters, no spaces"

@@ -12,7 +12,7 @@ import msgspec
 
 from ..common.words import shown
 from ..errors import InputError
-from ._conversion import MAXIMUM_DEPTH, Conversion, Refusal, Value, check_size, closest_field, field_name
+from ._conversion import MAXIMUM_DEPTH, Conversion, InvalidValue, Value, check_size, closest_field, field_name
 from ._kinds import ID, Kind, run_hook, show_unchanged
 from ._property import Property
 from ._structs import StructType, is_secret, make_struct, read_origin, set_origin
@@ -113,7 +113,7 @@ class Schema:
             try:
                 plain = self._without_unknown(value) if unknown == "ignore" else value
                 return own.convert(msgpack.packb(plain, strict_types=True))
-            except (Refusal, *_DUMP_ERRORS):
+            except (InvalidValue, *_DUMP_ERRORS):
                 pass  # the reader accepts more spellings, and finds every error
         clock = (self.clock if now is None else lambda: now) if relative_dates else None
         conversion = Conversion(unknown=unknown, clock=clock, call=call)
@@ -135,7 +135,7 @@ class Schema:
         if self.is_part and conversion.unknown == "ignore" and isinstance(value, Mapping):
             fields = _drop_foreign_id(fields, is_nested=conversion.depth > 0)
         if conversion.depth >= MAXIMUM_DEPTH:
-            raise Refusal(f"must not be nested more than {MAXIMUM_DEPTH} deep")
+            raise InvalidValue(f"must not be nested more than {MAXIMUM_DEPTH} deep")
         conversion.depth += 1
         values = {member.name: member.kind.draw() for member in self.properties if member.kind.draws}
         quotes = conversion.quotes
@@ -159,10 +159,10 @@ class Schema:
         schema = getattr(type(value), "__schema__", None)
         if isinstance(schema, Schema):
             if schema.url != self.url:
-                raise Refusal(f"must be an object of {self.url}, not of {schema.url}")
+                raise InvalidValue(f"must be an object of {self.url}, not of {schema.url}")
             return msgspec.structs.asdict(value)
         if not isinstance(value, Mapping):
-            raise Refusal("must be an object", f", not {shown(value)}")
+            raise InvalidValue("must be an object", f", not {shown(value)}")
         return value
 
     def guess_field(self, name: object) -> str:
@@ -174,7 +174,7 @@ class Schema:
             guess = self.guess_field(name)
             is_argument = conversion.call and conversion.depth == 1
             what = f"an argument of {conversion.call}" if is_argument else f"a field of {self.url}"
-            raise Refusal(f"is not {what}" + (f"; did you mean '{guess}'?" if guess else ""))
+            raise InvalidValue(f"is not {what}" + (f"; did you mean '{guess}'?" if guess else ""))
         return msgspec.UNSET
 
     def encode(self, obj: Value) -> bytes:
@@ -281,7 +281,7 @@ class ObjectKind(Kind):
         return self.schema.read_object(value, conversion, place)
 
     def read_default(self, text: str) -> Value:
-        raise Refusal("cannot be combined with a reference", f": {shown(text)}")
+        raise InvalidValue("cannot be combined with a reference", f": {shown(text)}")
 
 
 @dataclass(eq=False)

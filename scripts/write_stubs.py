@@ -18,11 +18,11 @@ from typing import Annotated, Literal, get_args, get_origin
 
 import msgspec
 
-from workloadmanager.engine import Call, call_of, larger_reply, schemas_of
+from workloadmanager.engine import CallDeclaration, call_of, larger_reply, schemas_of
 from workloadmanager.host.own_calls import ALL_CALLS
 from workloadmanager.models import FOLDER, documents, replies
 from workloadmanager.models.calls import CallMethods
-from workloadmanager.rules import Heading, Site, WorkloadOptions
+from workloadmanager.rules import RevisionHeader, Site, WorkloadOptions
 from workloadmanager.schema import Property, Registry, Schema
 
 STUBS = Path(__file__).parent.parent / "models"
@@ -132,7 +132,7 @@ def render_plain_data(registry: Registry) -> Iterator[str]:
         yield render_written_model(registry.get(url))
     for struct in (*list_inner_structs(WorkloadOptions), Site):
         yield render_typed_dict(f"{struct.__name__}Fields", list_struct_keys(struct))
-    heading = {field.name: find_json_type(field.type) for field in msgspec.structs.fields(Heading)}
+    heading = {field.name: find_json_type(field.type) for field in msgspec.structs.fields(RevisionHeader)}
     yield render_typed_dict("HeadingFields", heading, PARTIAL)
     options = {field.name: find_json_type(field.type) for field in msgspec.structs.fields(WorkloadOptions)}
     owner = {"workload_id": options.pop("workload_id")}
@@ -260,7 +260,7 @@ def find_reply_type(schema: Schema, registry: Registry) -> str:
     raise SystemExit(f"{schema.url} has no type: name it in models/replies.py")
 
 
-def render_signatures(call: Call, registry: Registry) -> Iterator[str]:
+def render_signatures(call: CallDeclaration, registry: Registry) -> Iterator[str]:
     """Yield the signature of a call. If flags such as ``status`` change its reply, each combination has its own."""
     schemas = schemas_of(call, registry)
     arguments = {field.name: render_argument(call, field) for field in schemas.input.properties}
@@ -277,7 +277,7 @@ def render_signatures(call: Call, registry: Registry) -> Iterator[str]:
         yield render_signature(call, arguments, " | ".join(reply_types))
 
 
-def render_signature(call: Call, arguments: Mapping[str, str], reply_type: str) -> str:
+def render_signature(call: CallDeclaration, arguments: Mapping[str, str], reply_type: str) -> str:
     """Return the signature of a call's method, given the annotation of each argument."""
     parameters = ["self", *(f"{name}: {arguments[name]}" for name in call.positional)]
     if keywords := [f"{name}: {annotation}" for name, annotation in arguments.items() if name not in call.positional]:
@@ -285,7 +285,7 @@ def render_signature(call: Call, arguments: Mapping[str, str], reply_type: str) 
     return f"({', '.join(parameters)}) -> {reply_type}"
 
 
-def render_argument(call: Call, field: Property) -> str:
+def render_argument(call: CallDeclaration, field: Property) -> str:
     """Return the annotation of an argument, with a default if it is optional. None counts as left out."""
     annotation = find_item_type(field, ALL_TYPES)
     if field.reference:

@@ -6,11 +6,19 @@ Serving needs the extra ``server``; its options and its configuration file do no
 from ..common.address import DEFAULT_PORT, Address, parse_address
 from ..common.configuration import ADDRESS, FORMATS, LEVELS, Configuration
 from ._access import read_role
-from ._configuration import Checked, SecretsFile, check, new_secret, read_configuration, read_secrets, require_role
+from ._configuration import (
+    CheckedConfiguration,
+    SecretsFile,
+    check,
+    new_secret,
+    read_configuration,
+    read_secrets,
+    require_role,
+)
 from ._configuration import send_test_message as send_test_message  # for the command line alone
 from ._logs import JsonLines, TextLines, logging_to
 from ._options import Gedis, Http, Limits, read_options
-from ._service import Ready, notify, serve
+from ._service import ReadyService, notify, serve
 
 __all__ = [
     "ADDRESS",
@@ -18,13 +26,13 @@ __all__ = [
     "FORMATS",
     "LEVELS",
     "Address",
-    "Checked",
+    "CheckedConfiguration",
     "Configuration",
     "Gedis",
     "Http",
     "JsonLines",
     "Limits",
-    "Ready",
+    "ReadyService",
     "SecretsFile",
     "TextLines",
     "check",

@@ -42,6 +42,8 @@ class Challenge(NamedTuple):
 
 
 class _Session(NamedTuple):
+    """A login that a session token stands for."""
+
     grant: Grant
     until: float  # in seconds of a monotonic clock
     proof: bytes  # as in `StoredSession`
@@ -77,7 +79,7 @@ class MinuteCounter:
         return self._counts[host]
 
 
-class Access:
+class Authenticator:
     """Authenticates clients. The actors authorize their calls.
 
     Secrets and tokens are looked up by their hashes, so lookups leak nothing to a timing attack.

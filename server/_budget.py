@@ -38,8 +38,8 @@ def group_address(host: str) -> str:
 
 
 @dataclass(eq=False, slots=True)
-class Slot:
-    """The place of one connection in the budget."""
+class ConnectionSlot:
+    """The place of one connection in the limits for clients without a login."""
 
     overhead: int = 0  # the bytes that it takes without any request
     evict: Callable[[Overloaded], object] | None = None  # ends the connection
@@ -59,7 +59,7 @@ class Slot:
 class _Usage:
     """What one address has, or all together."""
 
-    slots: OrderedDict[Slot, None] = field(default_factory=OrderedDict)  # the oldest first
+    slots: OrderedDict[ConnectionSlot, None] = field(default_factory=OrderedDict)  # the oldest first
     size: int = 0
 
 
@@ -76,7 +76,7 @@ class StrangerBudget:
         self._max_connections = limits.maximum_stranger_connections
         self._total = _Usage()
         self._by_address: dict[str, _Usage] = {}
-        self._unfamiliar = OrderedDict[Slot, None]()  # the oldest first
+        self._unfamiliar = OrderedDict[ConnectionSlot, None]()  # the oldest first
         self._familiar = OrderedDict[str, None]()
         self._attempts = MinuteCounter(monotonic)  # to connect
         self._calls = MinuteCounter(monotonic)
@@ -87,7 +87,7 @@ class StrangerBudget:
         """Keep strangers from having more than half of the server's connections."""
         self._max_connections = min(self._max_connections, max(connections // 2, 1))
 
-    def enter(self, slot: Slot, host: str) -> Overloaded | None:
+    def enter(self, slot: ConnectionSlot, host: str) -> Overloaded | None:
         """Count a connection for the address of its client, or return the error with which it is refused."""
         address = group_address(host)
         if slot.address == address:
@@ -102,7 +102,7 @@ class StrangerBudget:
             self._unfamiliar[slot] = None
         return self.hold(slot, 0)
 
-    def hold(self, slot: Slot, size: int) -> Overloaded | None:
+    def hold(self, slot: ConnectionSlot, size: int) -> Overloaded | None:
         """Count the bytes of a connection's requests and replies, or return the error with which it has to end."""
         if not slot.is_counted:
             return None
@@ -114,7 +114,7 @@ class StrangerBudget:
             self._evict(oldest, limit)
         return None
 
-    def make_room(self, slot: Slot, size: int) -> str:
+    def make_room(self, slot: ConnectionSlot, size: int) -> str:
         """Make room for a counted connection to hold so many bytes, or return the words for the exceeded limit.
 
         The connection stays counted as it was, and no reply of another one is cut off for it.
@@ -132,7 +132,7 @@ class StrangerBudget:
         finally:
             self._resize(slot, before)
 
-    def leave(self, slot: Slot) -> None:
+    def leave(self, slot: ConnectionSlot) -> None:
         """Stop counting a connection, if it is counted."""
         if not slot.is_counted:
             return
@@ -145,7 +145,7 @@ class StrangerBudget:
         slot.address = ""
         slot.grant = None
 
-    def note_login(self, slot: Slot, grant: Grant, host: str) -> None:
+    def note_login(self, slot: ConnectionSlot, grant: Grant, host: str) -> None:
         """Stop counting the connection of a member. That of an outsider is counted until it is admitted."""
         if grant.is_admitted:
             remember(self._familiar, group_address(host), None, _MAX_FAMILIAR)
@@ -153,7 +153,7 @@ class StrangerBudget:
         else:
             slot.grant = grant
 
-    def list_outsiders(self) -> dict[Slot, Grant]:
+    def list_outsiders(self) -> dict[ConnectionSlot, Grant]:
         """Return the counted connections that have logged in."""
         return {slot: slot.grant for slot in self._total.slots if slot.grant is not None}
 
@@ -170,12 +170,12 @@ class StrangerBudget:
         """Take back the count of one call."""
         self._calls.subtract(group_address(host))
 
-    def _resize(self, slot: Slot, size: int) -> None:
+    def _resize(self, slot: ConnectionSlot, size: int) -> None:
         self._by_address[slot.address].size += size - slot.size
         self._total.size += size - slot.size
         slot.size = size
 
-    def _find_excess(self, slot: Slot) -> tuple[Slot, str] | None:
+    def _find_excess(self, slot: ConnectionSlot) -> tuple[ConnectionSlot, str] | None:
         """Return the first connection to give way and the words for the exceeded limit, or None if all fit.
 
         A single connection always fits, as the limits of one request bound it.
@@ -192,7 +192,7 @@ class StrangerBudget:
             return oldest, f"all clients without a login can have {amount} ({setting})"
         return None
 
-    def _gives_way(self, oldest: Slot, slot: Slot) -> bool:
+    def _gives_way(self, oldest: ConnectionSlot, slot: ConnectionSlot) -> bool:
         """Return whether the oldest connection has to end for another one.
 
         Among equals, it stays. Otherwise nodes that connect at once would push each other out before any logs in.
@@ -201,21 +201,21 @@ class StrangerBudget:
             return True
         return oldest.address != slot.address and self._rank(oldest) > self._rank(slot)
 
-    def _rank(self, slot: Slot) -> tuple[bool, int]:
+    def _rank(self, slot: ConnectionSlot) -> tuple[bool, int]:
         """Return a key that sorts familiar addresses first, and then those that have connected least often."""
         return slot in self._unfamiliar, self._attempts.get(slot.address)
 
-    def _evict(self, slot: Slot, limit: str) -> None:
+    def _evict(self, slot: ConnectionSlot, limit: str) -> None:
         error = self._refuse(slot, limit)
         if slot.evict is not None:
             slot.evict(error)
 
-    def _count_refusal(self, slot: Slot, limit: str) -> None:
+    def _count_refusal(self, slot: ConnectionSlot, limit: str) -> None:
         self.refused += 1
         if (others := self._warnings.take()) is not None:
             logger.warning("ended %d connections, the last from %s: %s", others + 1, slot.address, limit)
 
-    def _refuse(self, slot: Slot, limit: str) -> Overloaded:
+    def _refuse(self, slot: ConnectionSlot, limit: str) -> Overloaded:
         self._count_refusal(slot, limit)
         self.leave(slot)
         return Overloaded(f"{limit}; try again in a moment, and log in")

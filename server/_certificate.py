@@ -13,7 +13,7 @@ from pathlib import Path
 from ..common.private_files import is_open_to_others
 from ..common.words import brief
 from ..errors import InputError
-from ..host import State, certificate_check
+from ..host import CheckState, certificate_check
 from ._options import Gedis
 
 logger = logging.getLogger(__name__)
@@ -53,7 +53,7 @@ class Certificate:
     def warn(self, now: int) -> None:
         """Log a warning, once a day, if it has expired or soon expires."""
         found = certificate_check(self.until, now)
-        if self.until and found.state is not State.ok:
+        if self.until and found.state is not CheckState.ok:
             _warn_once(f"{found.sentence}; {found.next}")
 
     def _versions(self) -> object:

@@ -98,7 +98,7 @@ def _validate(option: Option | None, value: object) -> tuple[str, str] | None:
     return None
 
 
-class Checked(NamedTuple):
+class CheckedConfiguration(NamedTuple):
     """A configuration that passed `check`."""
 
     configuration: Configuration  # as it was given
@@ -119,7 +119,7 @@ def _collect[T](
         return None
 
 
-def check(configuration: Configuration, found: list[Problem] | None = None) -> Checked:
+def check(configuration: Configuration, found: list[Problem] | None = None) -> CheckedConfiguration:
     """Check everything that a start reads: addresses, certificate and key, secrets, settings, packages, store.
 
     It starts and creates nothing, so it cannot find problems such as a port that is already in use.
@@ -152,7 +152,7 @@ def check(configuration: Configuration, found: list[Problem] | None = None) -> C
     collect("store", _check_store, configuration.store)
     if problems or not gedis or not http:
         raise InputError.of(problems)
-    return Checked(configuration, gedis, http)
+    return CheckedConfiguration(configuration, gedis, http)
 
 
 def send_test_message(http: Http, service: str) -> None:

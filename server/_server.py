@@ -25,17 +25,17 @@ from ..engine import RateLimit
 from ..engine.runtime._admission import find_approved
 from ..engine.transactions._reading import catch_up
 from ..errors import Overloaded, Unavailable, WorkloadManagerError, in_words
-from ..host import Runtime, ServerFigures, WorkloadManager, info_of
+from ..host import Runtime, ServerCounters, WorkloadManager, info_of
 from ..host._start import Periodic
 from ._access import LOGIN, WATCH, Login, Watch
-from ._budget import Slot
+from ._budget import ConnectionSlot
 from ._certificate import Certificate
-from ._farewell import Refusal
+from ._lingering_close import RefusingProtocol
 from ._listen import Listener, accept_client, listen, raise_file_limit
 from ._options import Gedis, Http
-from ._state import STOP_TIMEOUT, THREAD, Names, ServerState
+from ._state import STOP_TIMEOUT, THREAD, CommandNames, ServerState
 from ._tls import TLS_BYTES, TlsLayer
-from .gedis import Connection, Connections, error_line
+from .gedis import GedisConnection, GedisConnections, error_line
 
 if TYPE_CHECKING:
     from .http import Web
@@ -60,7 +60,7 @@ class Server:
 
     def __init__(self, state: ServerState, *, sweep_interval: float = _SWEEP_INTERVAL) -> None:
         self.state = state
-        self.gedis = Connections(state)  # those of the Redis protocol
+        self.gedis = GedisConnections(state)  # those of the Redis protocol
         self.web: Web | None = None  # handles HTTP; set before the start if there are addresses for it
         self._sweep_interval = sweep_interval
         self._max_connections = state.limits.maximum_connections  # lower if the process cannot open as many files
@@ -122,7 +122,7 @@ class Server:
                     logger.error("the server is busy and did not stop; its thread ends with the process")
         self._close_listeners()
 
-    def figures(self) -> ServerFigures:
+    def figures(self) -> ServerCounters:
         """Return the counters since the start. Can be called from any thread."""
         return replace(
             self.state.figures,
@@ -189,7 +189,7 @@ class Server:
             await web
             sweep.cancel()
             key_checks.cancel()
-            self.state.farewells.close()
+            self.state.lingering.close()
 
     async def _accept(self, listener: Listener) -> None:
         """Accept connections. If that fails, as with too many open files, retry after a second."""
@@ -206,7 +206,7 @@ class Server:
 
     def _take(self, client: socket.socket, host: str, address: Address) -> None:
         """Set up an accepted connection, or reject it."""
-        slot = Slot(TLS_BYTES if address.scheme in ENCRYPTED else 0)
+        slot = ConnectionSlot(TLS_BYTES if address.scheme in ENCRYPTED else 0)
         error = self._refuse_if_full()
         if error is not None and address.scheme in ENCRYPTED:  # there is no room for a handshake
             client.close()
@@ -219,7 +219,7 @@ class Server:
             return
         with contextlib.suppress(OSError):  # a Unix socket, or a system without this option
             client.setsockopt(socket.IPPROTO_TCP, _NOTSENT_LOWAT, _MAX_KERNEL_BACKLOG)
-        protocol = web.connect(address, slot) if web else Connection(self.gedis, address, self.loop, slot)
+        protocol = web.connect(address, slot) if web else GedisConnection(self.gedis, address, self.loop, slot)
         self._start_connecting(client, address, protocol, slot)
 
     def _refuse_if_full(self) -> Overloaded | None:
@@ -228,7 +228,12 @@ class Server:
         free = limit - len(self.gedis.open) - (self.web.count() if self.web else 0)
         if len(self._connecting) < free:
             return None
-        if sum(not self._is_open(each) and not isinstance(each, Refusal) for each in self._connecting.values()) < free:
+        if (
+            sum(
+                not self._is_open(each) and not isinstance(each, RefusingProtocol) for each in self._connecting.values()
+            )
+            < free
+        ):
             return None
         self.state.figures.refused += 1
         if (others := self._rejections.take()) is not None:
@@ -240,18 +245,18 @@ class Server:
 
     def _reject(self, client: socket.socket, address: Address, reply: bytes) -> None:
         """Reject a connection with a reply, unless that would take too many TLS handshakes."""
-        farewells = self.state.farewells
+        lingering = self.state.lingering
         if address.scheme not in ENCRYPTED:
-            farewells.send_to_socket(client, reply)
+            lingering.send_to_socket(client, reply)
         elif self._tls_refusals < _MAX_TLS_REFUSALS:
             self._tls_refusals += 1
-            task = self._start_connecting(client, address, Refusal(farewells, reply), Slot())
-            farewells.keep(task.cancel)
+            task = self._start_connecting(client, address, RefusingProtocol(lingering, reply), ConnectionSlot())
+            lingering.keep(task.cancel)
         else:
             client.close()
 
     def _start_connecting(
-        self, client: socket.socket, address: Address, protocol: asyncio.Protocol, slot: Slot
+        self, client: socket.socket, address: Address, protocol: asyncio.Protocol, slot: ConnectionSlot
     ) -> asyncio.Task[None]:
         task = self.loop.create_task(self._connect(client, address, protocol))
         self._connecting[task] = protocol  # the loop has only a weak reference to the task
@@ -259,7 +264,7 @@ class Server:
         slot.evict = lambda _: task.cancel()  # the protocol replaces this once it is connected
         return task
 
-    def _on_connected(self, client: socket.socket, slot: Slot, task: asyncio.Task[None]) -> None:
+    def _on_connected(self, client: socket.socket, slot: ConnectionSlot, task: asyncio.Task[None]) -> None:
         protocol = self._connecting.pop(task)
         if task.cancelled():  # maybe before it began
             client.close()
@@ -354,7 +359,7 @@ def start_server(options: tuple[Gedis, Http], catch_up_timeout: float, runtime: 
     packages = [(f"{each.manifest.threebot}.{each.manifest.name}", each.actors) for each in others]
     state = ServerState(
         calls=runtime.calls,
-        names=Names(own.actors, packages, runtime.loader.records.describe_failures(has_reasons=False)),
+        names=CommandNames(own.actors, packages, runtime.loader.records.describe_failures(has_reasons=False)),
         context=runtime.context,
         version=own.manifest.version,
         health=manager.health,

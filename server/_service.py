@@ -17,7 +17,7 @@ from ..common.address import parse_address, parse_http_address
 from ..common.guest_secret import find_guest_secret, locate_guest_secret
 from ..errors import Unavailable
 from ..host import Runtime, WorkloadManager, default_path, start_host
-from ._configuration import Checked
+from ._configuration import CheckedConfiguration
 from ._options import METRICS_PATH, read_options
 
 logger = logging.getLogger(__name__)
@@ -39,7 +39,7 @@ _MAX_ARENAS = 2
 _CATCH_UP_TIMEOUT = 60  # seconds that the service waits for its dashboard before it is ready; systemd allows 90
 
 
-class Ready:
+class ReadyService:
     """The addresses of a service that is ready, and the path of its store, without the password of a database.
 
     ``addresses`` and ``http`` say for each whether clients that are not logged in are guests there, ``metrics`` has
@@ -48,7 +48,7 @@ class Ready:
     with which this user gets in as a guest at the addresses ``own``; it is empty if there are none.
     """
 
-    def __init__(self, checked: Checked, manager: WorkloadManager) -> None:
+    def __init__(self, checked: CheckedConfiguration, manager: WorkloadManager) -> None:
         place = checked.configuration.store
         self.store = without_password(default_path() if place is None else place)
         self.has_operator = "operator" in checked.gedis.secrets or bool(checked.gedis.operator_keys)
@@ -78,7 +78,7 @@ class Ready:
             yield f"{each}{METRICS_PATH}", _METRICS, not parse_http_address(each).is_local
 
 
-def serve(checked: Checked, announce: Callable[[Ready], None]) -> None:
+def serve(checked: CheckedConfiguration, announce: Callable[[ReadyService], None]) -> None:
     """Run the workload manager and its server until a signal asks it to stop.
 
     SIGTERM and SIGINT stop it cleanly: it accepts nothing new, finishes the requests in progress, and closes the store.
@@ -103,7 +103,7 @@ def serve(checked: Checked, announce: Callable[[Ready], None]) -> None:
         )
         stack.callback(manager.stop)
         gc.freeze()  # the collector can skip what exists now, as it lives until the end
-        ready = Ready(checked, manager)
+        ready = ReadyService(checked, manager)
         _report(ready)
         announce(ready)
         notify("READY=1", f"STATUS=serves {ready.store}")
@@ -126,7 +126,7 @@ def server_starter(gedis: object, http: object, catch_up_timeout: float = 0) -> 
     return partial(start_server, options, catch_up_timeout)
 
 
-def _report(ready: Ready) -> None:
+def _report(ready: ReadyService) -> None:
     """Warn of open addresses, and log that the service is ready."""
     for place, how, is_risk in ready.described():
         if is_risk:

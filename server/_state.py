@@ -12,17 +12,17 @@ import pykka
 
 from ..common.address import Address
 from ..common.words import brief
-from ..engine import Call, CallActor, Caller, Context, Role, call_of, check_access, sees_queues
+from ..engine import CallActor, CallDeclaration, Caller, Context, Role, call_of, check_access, sees_queues
 from ..engine.runtime._access import OWN_NAMESPACE
 from ..engine.runtime._waiting import WaitingRequest
 from ..errors import NotFound
-from ..host import Calls, Health, ServerFigures
+from ..host import CallDispatcher, Health, ServerCounters
 from ..host.own_calls import ALL_CALLS, CALLS, DIRECTORY_CALLS, PHONEBOOK_CALLS
 from ..schema import closest
-from ._access import Access
+from ._access import Authenticator
 from ._budget import StrangerBudget
-from ._farewell import Farewells
 from ._large_requests import LargeRequests
+from ._lingering_close import LingeringClose
 from ._options import Gedis, Http, Limits
 
 THREAD = "Gedis"
@@ -52,11 +52,11 @@ _TABLES: tuple[tuple[Actors, str, tuple[str, ...]], ...] = (
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Route:
+class CommandRoute:
     """The actor that a command goes to."""
 
     name: str  # its name in this process
-    call: Call  # its call
+    call: CallDeclaration  # its call
     namespace: str  # author and package; the urls of its schemas begin with them
     names: tuple[str, ...]  # its names on the wire: the current one, the older ones, then the aliases
 
@@ -66,7 +66,7 @@ class Route:
         return self.namespace.rpartition(".")[2]
 
 
-class Names:
+class CommandNames:
     """The names of all calls on the wire, in any letter case (``docs/http.md``, "Redis names").
 
     Arguments:
@@ -80,14 +80,14 @@ class Names:
         self, own: Actors = ALL_CALLS, packages: Iterable[tuple[str, Actors]] = (), failures: str = ""
     ) -> None:
         self.failures = failures
-        self.routes: dict[str, Route] = {}  # by actor; first those of this package, in the order of the tables
-        self._by_name: dict[bytes, Route] = {}
+        self.routes: dict[str, CommandRoute] = {}  # by actor; first those of this package, in the order of the tables
+        self._by_name: dict[bytes, CommandRoute] = {}
         for calls, dot, prefixes in _TABLES:
             self._add({name: own[name] for name in calls if name in own}, OWN_NAMESPACE, prefixes, dot)
         for namespace, actors in packages:
             self._add(actors, namespace, (namespace,))
 
-    def find(self, name: bytes) -> Route | None:
+    def find(self, name: bytes) -> CommandRoute | None:
         """Return the route of a command, or None if there is no such call."""
         return self._by_name.get(name) or self._by_name.get(name[:MAX_NAME_LENGTH].lower())
 
@@ -108,7 +108,7 @@ class Names:
             call = call_of(actor_class)
             endings = [each.replace("_", dot, 1) for each in (name, *call.aliases)]
             names = tuple(f"{prefix}.{each}".lower() for each in endings for prefix in prefixes)
-            route = self.routes[name] = Route(name, call, namespace, names)
+            route = self.routes[name] = CommandRoute(name, call, namespace, names)
             for each in names:
                 self._by_name.setdefault(each.encode(), route)
 
@@ -117,8 +117,8 @@ class Names:
 class ServerState:
     """The state that connections of both protocols share. It belongs to the thread of the event loop."""
 
-    calls: Calls
-    names: Names
+    calls: CallDispatcher
+    names: CommandNames
     context: Context
     version: str  # of this package
     health: Callable[[], Health]  # may block on the store
@@ -130,21 +130,23 @@ class ServerState:
     bound: tuple[Address, ...] = ()  # the addresses that the server listens on, with their actual ports
     has_guest_secret: bool = False  # whether the programs of its user can log in where `Gedis.admits_owner`
     stopping: asyncio.Event = field(default_factory=asyncio.Event)  # set when the server stops; ends streams
-    figures: ServerFigures = field(default_factory=ServerFigures)
+    figures: ServerCounters = field(default_factory=ServerCounters)
     polls: OrderedDict[str, OrderedDict[str, int]] = field(default_factory=OrderedDict)  # times, by host and node
     deletions: OrderedDict[tuple[str, str], int] = field(default_factory=OrderedDict)  # when first sent to an old node
     waiting: dict[int, WaitingRequest] = field(default_factory=dict)  # polls over HTTP that wait, by number
     descriptions: dict[tuple[str, object], bytes] = field(default_factory=dict)  # cached replies of system.api_meta
-    access: Access = field(init=False)
+    access: Authenticator = field(init=False)
     limits: Limits = field(init=False)
     large_requests: LargeRequests = field(init=False)
     started: int = field(init=False)  # in Unix time
     strangers: StrangerBudget = field(init=False)
-    farewells: Farewells = field(default_factory=Farewells)
+    lingering: LingeringClose = field(default_factory=LingeringClose)
 
     def __post_init__(self) -> None:
         gedis = self.gedis
-        self.access = Access(gedis.secrets, gedis.operator_keys, self.context, self.calls.ask_async, self.monotonic)
+        self.access = Authenticator(
+            gedis.secrets, gedis.operator_keys, self.context, self.calls.ask_async, self.monotonic
+        )
         self.limits = gedis.limits
         self.large_requests = LargeRequests(self.monotonic)
         self.started = self.context.clock()
@@ -155,7 +157,7 @@ class ServerState:
         """The number of values that one request can have."""
         return self.context.settings.maximum_request_values
 
-    def max_values_of(self, route: Route, *, is_member: bool) -> int:
+    def max_values_of(self, route: CommandRoute, *, is_member: bool) -> int:
         """Return the number of values that are decoded for a call. In JSON, each takes at least two bytes."""
         if route.namespace != OWN_NAMESPACE and is_member:
             return self.limits.maximum_request_bytes
@@ -163,7 +165,7 @@ class ServerState:
             return self.max_values + self.context.settings.maximum_document_bytes // 2
         return self.max_values
 
-    def admit_call(self, call: Call, caller: Caller, host: str) -> None:
+    def admit_call(self, call: CallDeclaration, caller: Caller, host: str) -> None:
         """Refuse a call that its caller may not make, or one too many of a stranger at the address ``host``."""
         check_access(call, caller)
         if caller.role is Role.stranger:

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING
 
 from ..common.lazy_names import import_on_use
 from ..directory import Directory, Phonebook
-from ..host import Calls as Calls  # "as" marks the types of attributes, which the reference does not list
+from ..host import (
+    CallDispatcher as CallDispatcher,
+)  # "as" marks the types of attributes, which the reference does not list
 from ..host import (
     Event,
     EventsMissed,
@@ -24,9 +26,9 @@ from ._launcher import J, Package, Packages, j, package, start
 
 if TYPE_CHECKING:
     from ..host import Check, Health
-    from ..host import State as State
+    from ..host import CheckState as CheckState
 else:
-    __getattr__, __dir__ = import_on_use(__name__, {"..host": ["Check", "Health", "State"]})
+    __getattr__, __dir__ = import_on_use(__name__, {"..host": ["Check", "Health", "CheckState"]})
 
 __all__ = [
     "Check",

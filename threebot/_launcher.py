@@ -13,8 +13,8 @@ from ..engine import Directory, Phonebook
 from ..errors import Conflict, Unavailable
 from ..host import (
     PackageRecord,
+    PackageRecords,
     PackageStatus,
-    Records,
     WorkloadManager,
     folder_at,
     folders_of,
@@ -195,8 +195,8 @@ class Packages:
         given = _resolve_paths(options if path is None else {**options, "path": path})
         return all(self._arguments.get(name) == value for name, value in given.items())
 
-    def _records(self) -> Records:
-        records = Records.of(self._added.copy())
+    def _records(self) -> PackageRecords:
+        records = PackageRecords.of(self._added.copy())
         caller = find_caller()
         handle = caller.handle if caller else self._running
         for each in [handle] if handle else [instance.handle for instance in list_running()]:
@@ -285,7 +285,7 @@ class Threebot(SimpleNamespace):
 
 
 class J:
-    """``j`` of the original shell, which leads to the packages."""
+    """The object ``j`` of the JumpScale shell, as in ``j.threebot.package``, which leads to the packages."""
 
     def __init__(self, packages: Packages) -> None:
         self.threebot = Threebot(package=packages)

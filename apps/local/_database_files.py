@@ -6,13 +6,13 @@ from tarfile import TarInfo
 
 import msgspec
 
-from ...rules.hosting._data_layout import LOG_NOTE, SINGLE_FILE, LogNote
+from ...rules.hosting._data_layout import LOG_NOTE, SINGLE_FILE, WalOwner
 from ._docker import open_archive
-from ._old_project import OldLogs
+from ._old_project import OldWal
 from ._tar_streams import TAR_END, copy_only_file, pack_bytes
 
 
-def pack_database(chunks: Iterator[bytes], logs: OldLogs | None) -> Iterator[bytes]:
+def pack_database(chunks: Iterator[bytes], logs: OldWal | None) -> Iterator[bytes]:
     """Yield the archive for the volume of a single file. ``chunks`` are an archive of that file alone."""
     database = TarInfo()
 
@@ -32,6 +32,6 @@ def pack_database(chunks: Iterator[bytes], logs: OldLogs | None) -> Iterator[byt
         for suffix, command in logs.commands.items():
             with open_archive(command) as log:
                 yield from copy_only_file(log, partial(take_log, suffix))
-        note = LogNote(logs.service, logs.path, int(database.mtime))
+        note = WalOwner(logs.service, logs.path, int(database.mtime))
         yield from pack_bytes(LOG_NOTE, msgspec.json.encode(note))
     yield TAR_END

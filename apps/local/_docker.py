@@ -30,7 +30,7 @@ _NEW = ("created", "configured")
 _AT_REST = (*_NEW, "exited", "stopped", "dead")
 
 
-class Mount(msgspec.Struct, rename="pascal"):
+class DockerMount(msgspec.Struct, rename="pascal"):
     """A mount of a container."""
 
     type: str
@@ -51,19 +51,25 @@ class Mount(msgspec.Struct, rename="pascal"):
 
 
 class _State(msgspec.Struct, rename="pascal"):
+    """The state of a container in the output of ``docker inspect``."""
+
     status: str
     started_at: str = ""
 
 
 class _Config(msgspec.Struct, rename="pascal"):
+    """The settings of a container in the output of ``docker inspect``."""
+
     labels: dict[str, str] | None = None
 
 
 class _NetworkSettings(msgspec.Struct, rename="pascal"):
+    """The networks of a container in the output of ``docker inspect``."""
+
     networks: dict[str, Any] | None = None
 
 
-class Container(msgspec.Struct, rename="pascal"):
+class DockerContainer(msgspec.Struct, rename="pascal"):
     """What ``inspect`` says of a container."""
 
     id: str
@@ -71,7 +77,7 @@ class Container(msgspec.Struct, rename="pascal"):
     image: str  # its id
     state: _State
     config: _Config
-    mounts: list[Mount] = []
+    mounts: list[DockerMount] = []
     host_config: dict[str, Any] = {}
     network_settings: _NetworkSettings | None = None
 
@@ -109,27 +115,31 @@ class Container(msgspec.Struct, rename="pascal"):
 
 
 class _Image(msgspec.Struct, rename="pascal"):
+    """An image in the output of ``docker inspect``."""
+
     repo_digests: list[str] | None = None
 
 
 class _Volume(msgspec.Struct, rename="pascal"):
+    """A volume in the output of ``docker inspect``."""
+
     driver: str = "local"
     options: dict[str, str] | None = None
 
 
-class Engine:
+class ContainerEngine:
     """Docker or podman. ``DOCKER_HOST`` can name a Docker on another computer."""
 
     def __init__(self, program: str) -> None:
         self.program = program
         self.is_podman = self._ask("--version").startswith(b"podman")  # also under the name docker
 
-    def list_containers(self) -> list[Container]:
+    def list_containers(self) -> list[DockerContainer]:
         """Return all its containers."""
         ids = self._ask("ps", "--all", "--quiet", "--no-trunc").decode().split()
-        return self._read(list[Container], "container", "inspect", *ids) if ids else []
+        return self._read(list[DockerContainer], "container", "inspect", *ids) if ids else []
 
-    def list_image_names(self, container: Container) -> list[str]:
+    def list_image_names(self, container: DockerContainer) -> list[str]:
         """Return the image of a container as ``NAME@DIGEST``, for each registry that it came from."""
         with suppress(Unavailable):  # containerd's image store can drop an image when its tag moves
             (image,) = self._read(list[_Image], "image", "inspect", container.image)
@@ -142,7 +152,7 @@ class Engine:
             return f"Once the app runs, remove them: {self.program} rm {names}"
         return f"To prevent that, run: {self.program} update --restart no {names}"
 
-    def find_local_folder(self, mount: Mount) -> Path | None:
+    def find_local_folder(self, mount: DockerMount) -> Path | None:
         """Return where this computer has the files of a mount, with the owners that would arrive. None if nowhere."""
         with suppress(Conflict):
             if self._is_local and not self._is_rootless:
@@ -165,7 +175,7 @@ class Engine:
         """Return a field of ``info``."""
         return self._ask("info", "--format", f"{{{{.{field}}}}}").decode(errors="replace").strip()
 
-    def is_file(self, container: Container, mount: Mount) -> bool | None:
+    def is_file(self, container: DockerContainer, mount: DockerMount) -> bool | None:
         """Return whether a mount is a single file; None if that cannot be told."""
         if mount.name:
             return False
@@ -177,7 +187,7 @@ class Engine:
             return next((member.isfile() and member.name in names for member in iter_members(chunks)), None)
         return None
 
-    def build_reader(self, container: Container, mount: Mount, *, is_file: bool) -> list[str]:
+    def build_reader(self, container: DockerContainer, mount: DockerMount, *, is_file: bool) -> list[str]:
         """Return the command that prints a mounted folder or file as tar, with the owners that its container sees."""
         if not self.is_podman:
             self._require_folder(mount)
@@ -198,11 +208,11 @@ class Engine:
             tar += [f"--directory={folder}", "."]
         return [self.program, "unshare", *tar] if self._is_rootless else tar
 
-    def build_file_reader(self, container: Container, path: str) -> list[str]:
+    def build_file_reader(self, container: DockerContainer, path: str) -> list[str]:
         """Return the command that prints any file of a container as tar. Only Docker tells its true owner."""
         return [self.program, "cp", f"{container.id}:{path}", "-"]
 
-    def read_last_write(self, container: Container, path: str) -> float | None:
+    def read_last_write(self, container: DockerContainer, path: str) -> float | None:
         """Return when a file of a container was last written to; None unless it is a plain one with content."""
         try:
             with open_archive(self.build_file_reader(container, path)) as chunks:
@@ -215,12 +225,12 @@ class Engine:
             return member.mtime
         return None
 
-    def _require_folder(self, mount: Mount) -> None:
+    def _require_folder(self, mount: DockerMount) -> None:
         """Refuse a mounted folder of this computer that is gone. Docker would create an empty one, and copy that."""
         if not mount.name and _is_gone(Path(mount.source)) and self._is_local:
             raise Conflict(f"{mount.label} is gone, so it would arrive empty; put it back, or create it")
 
-    def _find_folder(self, mount: Mount) -> str:
+    def _find_folder(self, mount: DockerMount) -> str:
         """Return where the files of a mount are. A volume's device is mounted only while a container runs."""
         if not mount.name:
             return mount.source
@@ -262,7 +272,10 @@ def list_programs() -> list[str]:
 
 @contextmanager
 def open_archive(command: list[str]) -> Iterator[Iterator[bytes]]:
-    """Run a command of `Engine.build_reader`, and yield its output. That raises at its end, unless it is whole."""
+    """Run a command of `ContainerEngine.build_reader`, and yield its output.
+
+    That raises at its end, unless it is whole.
+    """
     with TemporaryFile() as errors:
         process = subprocess.Popen(  # noqa: S603 - no shell
             command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors, env=_variables()

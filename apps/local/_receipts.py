@@ -20,15 +20,15 @@ from ...rules.money._draws import BalanceKey
 from .._balances import StatementLine
 
 
-class Receipt(msgspec.Struct, frozen=True):
-    """The arguments of `sign_deposit`."""
+class DepositReceipt(msgspec.Struct, frozen=True):
+    """A farmer's signed deposit, as the arguments of `sign_deposit`."""
 
     json: str
     signature: str
 
 
-class Resent(NamedTuple):
-    """What has become of some receipts."""
+class ResendResult(NamedTuple):
+    """What has become of the receipts of deposits that were sent to the server again."""
 
     counted: list[Deposit]
     refused: list[tuple[Deposit, WorkloadManagerError]]
@@ -51,34 +51,36 @@ class ReceiptFolder:
             try:
                 self._path.mkdir(mode=0o700, parents=True, exist_ok=True)
                 if not file.exists():
-                    replace_private_file(file, msgspec.json.encode(Receipt(entry.json, entry.signature)))
+                    replace_private_file(file, msgspec.json.encode(DepositReceipt(entry.json, entry.signature)))
             except OSError as error:
                 raise Unavailable(f"the receipts cannot be kept in {self._path}: {in_words(error)}") from error
 
-    def read(self, reference: str = "*") -> Iterator[Receipt]:
+    def read(self, reference: str = "*") -> Iterator[DepositReceipt]:
         """Yield the receipts of one customer, or all."""
         for file in sorted(self._path.glob(f"{reference}-*.json")):
             try:
-                yield msgspec.json.decode(file.read_bytes(), type=Receipt)
+                yield msgspec.json.decode(file.read_bytes(), type=DepositReceipt)
             except (OSError, msgspec.MsgspecError, UnicodeError) as error:
                 raise InputError(f"the receipt {file} cannot be read; move it out of that folder") from error
 
 
-def parse_receipts(text: str, source: str) -> list[Receipt]:
+def parse_receipts(text: str, source: str) -> list[DepositReceipt]:
     """Return the receipts in the CSV of a statement, also after a spreadsheet has saved it with another separator."""
     try:
         for delimiter in ",;\t":
             rows = csv.DictReader(io.StringIO(text), delimiter=delimiter, restval="")
             if {"receipt", "signature"} <= set(rows.fieldnames or ()):
                 return [
-                    Receipt(unescape_semicolons(row["receipt"]), row["signature"]) for row in rows if row["receipt"]
+                    DepositReceipt(unescape_semicolons(row["receipt"]), row["signature"])
+                    for row in rows
+                    if row["receipt"]
                 ]
     except csv.Error as error:
         raise InputError(f"{source} is no valid CSV: {error}") from error
     raise InputError(f"{source} lacks the columns receipt and signature, which balance NAME --csv writes")
 
 
-def resend_receipts(calls: CallMethods, receipts: Iterable[Receipt]) -> Resent:
+def resend_receipts(calls: CallMethods, receipts: Iterable[DepositReceipt]) -> ResendResult:
     """Submit the receipts that a server lacks.
 
     Each return goes as early as its balance allows, so that what waits is not paid with money that is gone.
@@ -88,9 +90,9 @@ def resend_receipts(calls: CallMethods, receipts: Iterable[Receipt]) -> Resent:
     def look_up(farmer_tid: int, customer_tid: int) -> BalanceList:
         return calls.balances_list(farmer_tid=farmer_tid, customer_tid=customer_tid, entries=True)
 
-    resent = Resent([], [], [])
-    openings = dict[BalanceKey, Receipt]()  # a deposit for each balance that the server lacks
-    missing = dict[Receipt, Deposit]()
+    resent = ResendResult([], [], [])
+    openings = dict[BalanceKey, DepositReceipt]()  # a deposit for each balance that the server lacks
+    missing = dict[DepositReceipt, Deposit]()
     for receipt in receipts:
         deposit = read_deposit(receipt.json)
         listed = look_up(deposit.farmer_tid, deposit.customer_tid)

@@ -42,7 +42,7 @@ def make_sources(
     return drafts.Sources(
         variables={name: value for name, value in variables.items() if not name.startswith("WORKLOADMANAGER_")},
         read_file=drafts.files_in(folder),
-        logins=drafts.Logins(given, stored_login),
+        logins=drafts.RegistryLogins(given, stored_login),
         asks_registries=asks_registries(),
         requirements=requirements or drafts.Requirements(),
     )

@@ -23,6 +23,8 @@ _QUOTED_LENGTH = 200  # characters of a helper's error
 
 
 class _AuthEntry(msgspec.Struct):
+    """The login for one registry in Docker's config.json."""
+
     auth: str = ""  # base64 of USER:PASSWORD
     identitytoken: str = ""
 
@@ -36,6 +38,8 @@ class _AuthFile(msgspec.Struct, rename="camel"):
 
 
 class _HelperReply(msgspec.Struct, rename="pascal"):
+    """What a credential helper of Docker prints."""
+
     username: str = ""
     secret: str = ""
 

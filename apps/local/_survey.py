@@ -29,7 +29,7 @@ class _OutOfTime(Exception):
 
 
 @dataclass
-class Survey:
+class MountSurvey:
     """What has been seen of the files in a mount."""
 
     size: int = 0  # bytes
@@ -55,21 +55,21 @@ class Survey:
 
 def survey_mount(
     folder: Path | None, command: list[str], inner_mounts: Collection[PurePosixPath], seconds: float
-) -> Survey:
+) -> MountSurvey:
     """Look at a mount for some seconds at most: in its local folder, or else in the archive that a command prints."""
     deadline = monotonic() + seconds
     if folder:
-        with suppress(OSError):  # Docker can enter folders that she cannot
+        with suppress(OSError):  # Docker can enter folders that the customer cannot
             return _sum_up(_walk(folder, deadline), inner_mounts)
     try:
         with open_archive(command) as chunks:
             return _sum_up(_read_archive(chunks, deadline), inner_mounts)
     except Unavailable as error:
-        return Survey(failure=error.message)
+        return MountSurvey(failure=error.message)
 
 
-def _sum_up(entries: Iterable[_Entry], inner_mounts: Collection[PurePosixPath]) -> Survey:
-    survey = Survey()
+def _sum_up(entries: Iterable[_Entry], inner_mounts: Collection[PurePosixPath]) -> MountSurvey:
+    survey = MountSurvey()
     with suppress(_OutOfTime):
         for entry in entries:
             if any(map(entry.path.is_relative_to, inner_mounts)):

@@ -29,7 +29,9 @@ _MAX_NAMED = 8
 
 
 class AppFiles:
-    """The files of one app. ``keys`` are the customer's; ``given_up`` has the entries of ``--delete-data``.
+    """Compares the customer's files with those that an app has changed in its volumes.
+
+    The files of one app. ``keys`` are the customer's; ``given_up`` has the entries of ``--delete-data``.
 
     Give `find_deployed` to the reader of the project, and then call `pack`.
 
@@ -43,7 +45,7 @@ class AppFiles:
         manager: Manager,
         customer: drafts.Customer,
         keys: Sequence[Key],
-        listing: drafts.Listing,
+        listing: drafts.CustomerReservations,
         given_up: Sequence[str] = (),
         interrupt: Callable[[], None] = lambda: None,
     ) -> None:
@@ -53,12 +55,12 @@ class AppFiles:
         self._listing = listing
         self._given_up = given_up
         self._interrupt = interrupt
-        self._deployed = drafts.Deployed()
+        self._deployed = drafts.DeployedProject()
         self._surveys = dict[str, VolumeFiles | WorkloadManagerError]()
         self.base: drafts.RevisionBase | None = None
         self.packed = list[PackedFolder]()
 
-    def find_deployed(self, name: str) -> drafts.Deployed:
+    def find_deployed(self, name: str) -> drafts.DeployedProject:
         """Do as `drafts.find_deployed`, and add what needs the customer's key."""
         self._deployed = deployed = drafts.find_deployed(self._manager, self._customer.tid, name, self._listing)
         if not (any(map(is_of_folder, deployed.volumes)) or any(deployed.files.values())):
@@ -66,7 +68,7 @@ class AppFiles:
         live = next(found for found, _ in self._listing.find_named(name) if found.next_action in rules.LIVE)
         self.base = base = drafts.read_present(self._manager, live.id, self._customer)
         contents = {}
-        for service in base.current.services.values() if base.is_own else ():  # anybody can seal a copy to her
+        for service in base.current.services.values() if base.is_own else ():  # anybody can seal a copy to a customer
             if text := open_copy(base.current.kept, service.options.get("sealed", ""), self._keys):
                 contents[service.name] = msgspec.json.decode(text, type=rules.WorkloadOptions).files
         self._deployed = replace(deployed, contents=contents, survey=self._survey, given_up=self._given_up)
@@ -118,7 +120,7 @@ class AppFiles:
                 )
                 raise error
 
-    def make_room(self, draft: drafts.App, project: drafts.Project | None) -> None:
+    def make_room(self, draft: drafts.AppDefinition, project: drafts.Project | None) -> None:
         """Let a draft order the volume that keeps the uploads of its project."""
         if project and project.list_uploaded():
             draft.add_uploads(sum({folder.digest: folder.size for folder in self.packed}.values()))

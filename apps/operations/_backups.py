@@ -40,7 +40,7 @@ def plan_store(
     gib = size_in(size, "GiB", path="--size") if size else 0
     requirements = placement.read_requirements(manager)
     spec = drafts.make_store_spec(name, gib or _STORE_SIZE, image)
-    draft = drafts.App(manager, spec, "", context.now, drafts.Sources(requirements=requirements), name, "")
+    draft = drafts.AppDefinition(manager, spec, "", context.now, drafts.Sources(requirements=requirements), name, "")
     existing = draft.find(context.customer.tid)
     if existing is None or existing.next_action not in rules.LIVE:
         order = draft.plan_order(context.customer, placement.read_seconds())
@@ -95,7 +95,7 @@ def find_repository(context: Context, app_or_url: AppOrUrl) -> drafts.Repository
     return drafts.find_repository(context.manager, context.keys, context.find_app(app_or_url).id)
 
 
-def list_snapshots(context: Context, app_or_url: AppOrUrl) -> list[drafts.Point]:
+def list_snapshots(context: Context, app_or_url: AppOrUrl) -> list[drafts.RestorePoint]:
     """Return the snapshots that the server knows of an app, or those in the repository at a URL."""
     if isinstance(app_or_url, str):
         return drafts.fetch_points(context.manager, find_repository(context, app_or_url))

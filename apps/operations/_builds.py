@@ -13,7 +13,7 @@ from time import monotonic
 
 from ... import drafts
 from ...drafts.building._code_volume import count_image_bytes
-from ...drafts.building._jobs import Provided, provide_image
+from ...drafts.building._jobs import ReadyImage, provide_image
 from ...drafts.building._saved import SavedImage
 from ...rules.hosting._uploads import is_uploaded
 from .._context import Context
@@ -39,7 +39,7 @@ class Builds:
     pull: bool
 
     def provide(
-        self, context: Context, draft: drafts.App, host: drafts.Host, require_route: Callable[[], None]
+        self, context: Context, draft: drafts.AppDefinition, host: drafts.BuildTarget, require_route: Callable[[], None]
     ) -> BuiltImages:
         """Give a draft its images, and return the new ones. A dry run builds and pushes nothing.
 
@@ -67,7 +67,7 @@ class Builds:
         names = {job.service.name: images[job.service.name].removeprefix("docker://") for job in plan.jobs}
         return BuiltImages(names, uploads)
 
-    def _run_jobs(self, context: Context, jobs: list[drafts.Job]) -> dict[str, Provided]:
+    def _run_jobs(self, context: Context, jobs: list[drafts.BuildJob]) -> dict[str, ReadyImage]:
         """Build each image once, push or save it, and return the images by service."""
         builder = drafts.Builder()
         if all(is_uploaded(job.repository) for job in jobs):
@@ -76,7 +76,7 @@ class Builds:
             context.on_event(Question(f"Build with {builder.program}, and push?"))
         if any(is_uploaded(job.repository) for job in jobs):
             Thread(target=import_module, args=["asyncssh"]).start()  # it is slow to load, and the upload needs it
-        images = dict[str, Provided]()
+        images = dict[str, ReadyImage]()
         for name in dict.fromkeys(job.name for job in jobs):
             sharing = [job for job in jobs if job.name == name]
             service = sharing[0].service.name

@@ -29,7 +29,7 @@ _WAYS_TO_FIT = (
 
 
 @dataclass(frozen=True)
-class NewHome:
+class CopyDestination:
     """Where the copy of an app runs, for how long, and where its backups go."""
 
     requirements: drafts.Requirements
@@ -50,18 +50,18 @@ class NewHome:
 
 @dataclass(frozen=True, kw_only=True)
 class CopyOrder:
-    """What the new reservation is made from."""
+    """What the new reservation is made from when an app is moved, or restored as a new one."""
 
     name: str
-    copy: drafts.Copy
-    restore: rules.Restore
+    copy: drafts.AppCopy
+    restore: rules.RestoreRequest
     source: drafts.Repository
     kept: KeptSizes  # the ``VOLUME`` folders of its snapshot
     replaced: App | None = None
     original_id: int  # the reservation that the snapshot was taken of; 0 if the server does not know it
     warnings: Sequence[str] = ()
 
-    def plan(self, context: Context, home: NewHome, go_on: Callable[[Context, App], App]) -> Plan[App]:
+    def plan(self, context: Context, home: CopyDestination, go_on: Callable[[Context, App], App]) -> Plan[App]:
         """Plan the new reservation. ``go_on`` has the steps after it is signed."""
         backups, admission = home.backups.resolve_for_copy(context.manager, context.customer, self.name, self.source)
         if not context.dry_run:
@@ -87,7 +87,7 @@ class CopyOrder:
         return attach_steps(plan, context, carry_out)
 
     def _fit_to_balances(
-        self, context: Context, home: NewHome, backups: drafts.Backups, order: drafts.NewOrder
+        self, context: Context, home: CopyDestination, backups: drafts.BackupConfig, order: drafts.NewOrder
     ) -> drafts.NewOrder:
         """Return an order for as many days as the customer's balances start at once; unchanged if she has none."""
         status = order.dry_run.status
@@ -100,7 +100,7 @@ class CopyOrder:
         warning = as_warning(f"it is ordered for only {days} days, as your balance is low. Pay in before it ends.")
         return replace(fitted, remarks=[*fitted.remarks, warning])
 
-    def _draft(self, context: Context, home: NewHome, backups: drafts.Backups) -> drafts.NewOrder:
+    def _draft(self, context: Context, home: CopyDestination, backups: drafts.BackupConfig) -> drafts.NewOrder:
         manager = context.manager
         now = context.now
         spec = self.copy.make_spec()
@@ -119,7 +119,7 @@ class CopyOrder:
         sources = make_sources(
             Path(), context.variables, replace(home.requirements, avoided=avoided, features=features)
         )
-        draft = drafts.App(manager, spec, "", now, sources, self.name, "")
+        draft = drafts.AppDefinition(manager, spec, "", now, sources, self.name, "")
         draft.find(context.customer.tid)
         container = self.copy.make_backup(backups, self.restore, self.source)
         order = draft.plan_order(

@@ -18,12 +18,12 @@ from .._app import App, list_own_gwids
 from .._context import Context
 from .._events import Progress, Question
 from .._guards import find_suspension, refuse_expired
-from .._planner import Consent, make_planner
+from .._planner import DataLossConsent, make_planner
 from .._plans import ChangePlan, FurtherPlan, Plan, attach_steps
 from .._routes import require_route, require_route_to_new_app
 from .._waiting import await_deletion, is_suspended
 from ..local._files import File, abridge_notes, describe_note, draft_file, read_project
-from ..local._old_project import OldProject
+from ..local._old_project import DockerProject
 from ..local._sources import Logins, make_sources, read_backup_choice
 from ._app_files import AppFiles
 from ._builds import Builds, BuiltImages
@@ -36,12 +36,12 @@ from ._uploading import upload
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class UpOptions:
-    """What a customer asks for beside her file."""
+    """The flags of ``up``: what a customer asks for beside the file."""
 
     choices: drafts.Choices
     placement: PlacementOptions
     backups: Mapping[str, str]  # as typed, by the names of the settings
-    consent: Consent
+    consent: DataLossConsent
     unpublish: Sequence[str]
     take_over: Sequence[str]
     logins: Logins | None
@@ -74,7 +74,7 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     if project and project.list_built():
         builds = Builds(project, file.folder, sources, options.build, options.pull)
     backups = read_backup_choice(options.backups, context.variables, project.backup if project else None)
-    up = _Up(draft, replace(options, take_over=_read_names(options.take_over)), backups, builds, project, files)
+    up = _UpRequest(draft, replace(options, take_over=_read_names(options.take_over)), backups, builds, project, files)
     seconds = placement.read_seconds()
 
     existing = draft.find(tid, listing)
@@ -129,7 +129,7 @@ def _confirm_unlisted_names(context: Context, names: Sequence[str]) -> None:
     context.on_event(Question(f"{fact}. Take that away?", refusal))
 
 
-def _list_new_services(project: drafts.Project, listing: drafts.Listing, reservation_id: int) -> set[str]:
+def _list_new_services(project: drafts.Project, listing: drafts.CustomerReservations, reservation_id: int) -> set[str]:
     status = next(status for reservation, status in listing.entries if reservation.id == reservation_id)
     return project.services.keys() - {workload.name for workload in status.workloads}
 
@@ -171,16 +171,16 @@ def _read_names(texts: Sequence[str]) -> list[str]:
 
 
 @dataclass(frozen=True)
-class _Up:
-    """A file that has been read, on its way to a plan."""
+class _UpRequest:
+    """One ``up``: its file and its options, before they are planned."""
 
-    draft: drafts.App
+    draft: drafts.AppDefinition
     options: UpOptions
     backups: drafts.BackupChoice
     builds: Builds | None
     project: drafts.Project | None
     files: AppFiles
-    old: OldProject | None = None  # from which it gets its data
+    old: DockerProject | None = None  # from which it gets its data
 
     def plan_order(self, context: Context, seconds: int, ending: Reservation | None) -> Plan[App]:
         """Plan a new reservation. ``ending`` is an earlier one of that name, which is being deleted."""
@@ -224,7 +224,7 @@ class _Up:
 
         return attach_steps(plan, context, carry_out)
 
-    def _move_in(self, context: Context, app: App, old: OldProject) -> App:
+    def _move_in(self, context: Context, app: App, old: DockerProject) -> App:
         return await_images(context, app) if self.options.no_start else move_in(context, app, old)
 
     def _place[Placed](self, context: Context, place: Callable[[], Placed], ending: Reservation | None) -> Placed:

@@ -10,7 +10,7 @@ from ... import client, rules
 from ...client import ssh_protocol
 
 
-class _Enough(Exception):
+class _FileTooLarge(Exception):
     """Ends the export of a file that is too large to be held."""
 
 
@@ -21,10 +21,10 @@ def fetch_file(connection: client.SshConnection, path: str) -> tuple[tarfile.Tar
     def receive(chunk: bytes) -> None:
         received.write(chunk)
         if received.tell() > 2 * rules.MAX_FILES_BYTES:
-            raise _Enough
+            raise _FileTooLarge
 
     folder, name = posixpath.split(os.fsencode(path))
-    with suppress(_Enough):
+    with suppress(_FileTooLarge):
         connection.run(ssh_protocol.Export(folder, only=(name,)), receive, lambda _: None)
     received.seek(0)
     with tarfile.open(fileobj=received, mode="r|") as archive:

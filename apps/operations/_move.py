@@ -28,7 +28,7 @@ from .._planner import make_planner
 from .._plans import FurtherPlan, Plan, attach_steps
 from .._tools import take_snapshot
 from .._waiting import poll_while_live
-from ._copying import CopyOrder, NewHome, await_data, await_names, name_copy
+from ._copying import CopyDestination, CopyOrder, await_data, await_names, name_copy
 from ._ordering import is_placed
 from ._renewing import inherit_renewal, withdraw_renewal
 
@@ -36,7 +36,7 @@ _MAX_PRELOADS = 3
 _QUICK_PRELOAD = 60  # seconds; after a longer one, much has changed again
 
 
-def plan_move(context: Context, app: App, home: NewHome, hide_data: Sequence[str]) -> Plan[App]:
+def plan_move(context: Context, app: App, home: CopyDestination, hide_data: Sequence[str]) -> Plan[App]:
     """Plan a move, or the rest of one that has begun."""
     if not home.is_named:
         raise InputError("name where it moves to, with --node or --farm", next_step="node list")
@@ -54,7 +54,7 @@ def plan_move(context: Context, app: App, home: NewHome, hide_data: Sequence[str
     return attach_steps(plan, context, lambda context: carry_out(context, copy))
 
 
-def _find_copy(manager: Manager, app: App, home: NewHome) -> App | None:
+def _find_copy(manager: Manager, app: App, home: CopyDestination) -> App | None:
     """Return the reservation that an earlier run of the same move has ordered."""
     if successor := drafts.find_successor(manager, app.reservation):
         if not is_placed(manager, successor.reservation, home.requirements):
@@ -90,7 +90,7 @@ class _Move:
         return CopyOrder(
             name=name_copy(old.reply),
             copy=copy,
-            restore=rules.Restore(snapshot_id, 1, source.url, preload=True),
+            restore=rules.RestoreRequest(snapshot_id, 1, source.url, preload=True),
             source=source,
             kept=estimate_kept(self._read(old.id)),  # its first snapshot can be newer than ``old``
             replaced=as_app(old.reply),
@@ -165,11 +165,11 @@ class _Move:
         self.context.on_event(FurtherPlan(plan.summary, plan))
         self.context.on_event(Question("Sign it?"))
 
-    def _fetch_code(self, old: drafts.RevisionBase, new: drafts.RevisionBase) -> rules.Restore | None:
+    def _fetch_code(self, old: drafts.RevisionBase, new: drafts.RevisionBase) -> rules.RestoreRequest | None:
         """Return the preload that brings the copy what was uploaded since the move began, if any."""
         if old.current.uploads <= new.current.uploads:
             return None
-        return rules.Restore(self._await_code_snapshot(old), new.next, self._find_source().url, preload=True)
+        return rules.RestoreRequest(self._await_code_snapshot(old), new.next, self._find_source().url, preload=True)
 
     def _await_code_snapshot(self, old: drafts.RevisionBase) -> str:
         """Return the latest snapshot, once there is one with its uploads. Each revision is followed by one."""
@@ -271,13 +271,13 @@ class _Move:
         require_uploads(old, old.current.services.values())
         return old
 
-    def _make_copy(self, old: drafts.RevisionBase) -> tuple[drafts.Copy, list[str]]:
+    def _make_copy(self, old: drafts.RevisionBase) -> tuple[drafts.AppCopy, list[str]]:
         context = self.context
         original = drafts.read_original(context.manager, context.customer.tid, context.keys, old.id, old.current.number)
         sites, warnings = drafts.move_sites(context.manager, old.current.sites, self.gateway)
         sizes = _get_sizes(context.find_app(old.id))  # its first snapshot can be newer than ``old``
         stopped = old.current.services.keys()
-        return drafts.Copy(original, stopped, sites, sizes, keeps_networks=True, done=list_done(old.reply)), warnings
+        return drafts.AppCopy(original, stopped, sites, sizes, keeps_networks=True, done=list_done(old.reply)), warnings
 
     def _draft_preload(self, new: drafts.RevisionBase, snapshot_id: str, sizes: Sizes) -> drafts.Change:
         context = self.context

@@ -32,7 +32,7 @@ from .._plans import Plan, attach_steps
 from .._tools import run_tool
 from ..local._database_files import pack_database
 from ..local._docker import open_archive
-from ..local._old_project import OldLogs, OldProject, Source
+from ..local._old_project import DockerProject, MountSource, OldWal
 from ..local._tar_streams import leave_out
 from ._uploading import connect_when_ready
 
@@ -45,9 +45,9 @@ _GIB = 2**30
 
 def find_old_project(
     context: Context, project: drafts.Project, name: str, folder: Path, sources: drafts.Sources, *, no_start: bool
-) -> OldProject:
+) -> DockerProject:
     """Return the old containers of a project, with all lines for the plan. A dry run only warns of obstacles."""
-    old = OldProject(project, name, folder, _LONG_SURVEY if context.dry_run or no_start else _SHORT_SURVEY)
+    old = DockerProject(project, name, folder, _LONG_SURVEY if context.dry_run or no_start else _SHORT_SURVEY)
     checks = {old.check_owners: "The move would be refused."}
     if not no_start:
         checks[old.check_at_rest] = "Stop them before you move in."
@@ -63,7 +63,7 @@ def find_old_project(
     return old
 
 
-def warn_of_space(manager: Manager, order: Reservation, project: drafts.Project, old: OldProject) -> Iterator[str]:
+def warn_of_space(manager: Manager, order: Reservation, project: drafts.Project, old: DockerProject) -> Iterator[str]:
     """Yield a warning for data that will not fit into its new volume, or into the pool of its node."""
     node = look_up_node(manager, list_hosts(order.data_reservation)[0])
     if node and node.pool.disk:
@@ -107,7 +107,7 @@ def await_images(context: Context, app: App) -> App:
         raise
 
 
-def move_in(context: Context, app: App, old: OldProject) -> App:
+def move_in(context: Context, app: App, old: DockerProject) -> App:
     """Fill the volumes of a signed app, and start it."""
     await_images(context, app)
     base = context.read_base(app.id)
@@ -125,7 +125,7 @@ def move_in(context: Context, app: App, old: OldProject) -> App:
     return context.wait(context.sign_unseen(start_with_data(context.manager, base, context.now)))
 
 
-def _fill(context: Context, base: drafts.RevisionBase, source: Source, logs: OldLogs | None) -> None:
+def _fill(context: Context, base: drafts.RevisionBase, source: MountSource, logs: OldWal | None) -> None:
     (workload_id,) = drafts.find_containers(base, [source.service])
     began = monotonic()
     sent = 0

@@ -92,7 +92,7 @@ def list_signed_ends(context: Context, app: App) -> list[int]:
 
 
 def inherit_renewal(context: Context, successor: App) -> None:
-    """Sign the renewals of a replaced app for its successor, unless she has decided about those already."""
+    """Sign the renewals of a replaced app for its successor, unless its customer has decided about those."""
     if list_signed_ends(context, successor) or not successor.status.replaces:
         return
     if until := get_agreed_end(context, read_app(context.manager, successor.status.replaces)):

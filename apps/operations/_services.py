@@ -15,7 +15,7 @@ from .._app import App, describe_absent_nodes
 from .._context import Context
 from .._events import Step
 from .._guards import refuse_expired
-from .._planner import Consent, make_planner
+from .._planner import DataLossConsent, make_planner
 from .._plans import Plan, attach_steps
 from .._tools import run_tool
 from ..local._sources import make_sources
@@ -59,7 +59,7 @@ def _refuse_absent_nodes(context: Context, app: App, gwids: Collection[str]) -> 
         raise Unavailable(message, next_step=AppLabel.of(app).status_command)
 
 
-def plan_rollback(context: Context, reservation_id: int, to: int, consent: Consent) -> Plan[App]:
+def plan_rollback(context: Context, reservation_id: int, to: int, consent: DataLossConsent) -> Plan[App]:
     """Plan to run the containers of an earlier revision again."""
     planner = make_planner(context, context.read_base(reservation_id), consent)
     plan = planner.plan_rollback(to, make_sources(Path(), context.variables))

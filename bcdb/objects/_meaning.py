@@ -6,7 +6,7 @@ import msgspec
 
 from ...errors import Conflict
 from ...schema import Property, is_secret
-from ...schema._conversion import Refusal
+from ...schema._conversion import InvalidValue
 from ...schema._property import read_property
 from ..tables._records import Key
 from ._layout import Layout, is_unset
@@ -27,7 +27,7 @@ class _Place(NamedTuple):
     is_removed: bool = False  # whether it lies in a field that the model no longer has
 
 
-class Comparison:
+class SchemaComparison:
     """The fields with which objects were stored, beside those of the running model.
 
     Attributes:
@@ -151,7 +151,7 @@ def _reads_the_same(value: object, before: Property, field: Property) -> bool:
     """Return whether another type takes a value as it is, without rounding or respelling it, and shows it alike."""
     try:
         return bool(field.kind.read_alone(value) == value and _show_value(before, value) == _show_value(field, value))
-    except Refusal:
+    except InvalidValue:
         return False
 
 

@@ -17,7 +17,7 @@ from ..tables._reader import Reader
 from ..tables._records import MODEL_VERSIONS, Document, Key
 from ..tables._transaction import Transaction
 from ._layout import Layout
-from ._meaning import Comparison, Expressions
+from ._meaning import Expressions, SchemaComparison
 
 logger = logging.getLogger(__name__)
 
@@ -38,7 +38,7 @@ _DUPLICATES = "the objects %s of %s have the same %s in different spellings; giv
 
 
 class _Record(msgspec.Struct):
-    """What the store knows about the fields of a model's objects; see `Comparison`."""
+    """What the store knows about the fields of a model's objects; see `SchemaComparison`."""
 
     expressions: Expressions = {}
     removed: dict[str, Key] = {}
@@ -57,7 +57,7 @@ class Migration:
         """Rewrite what has to change. Only the scan reads, so a database gets the writes in batches."""
         layout = self._layout
         version, record = layout.read_version(transaction)
-        comparison = Comparison(layout, _decode_record(record).expressions)
+        comparison = SchemaComparison(layout, _decode_record(record).expressions)
         holders: defaultdict[tuple[str, Key], list[Key]] = defaultdict(list)
         for key, stored in transaction._scan_documents(layout.collection):
             document = self._make_document(key, comparison.adapt(key, stored.body))
@@ -159,7 +159,7 @@ def _is_due(reader: Reader, layout: Layout) -> bool:
     if version != layout.version or not encoded:
         return bool(version)
     record = _decode_record(encoded)
-    comparison = Comparison(layout, record.expressions)
+    comparison = SchemaComparison(layout, record.expressions)
     for key, body in reader.get_documents(layout.collection, record.removed.values()).items():
         comparison.adapt(key, body)
     return comparison.removed.keys() != record.removed.keys() or comparison.expressions != record.expressions

@@ -51,14 +51,14 @@ _CHECKOUT_TIMEOUT = 2.0  # seconds that a reader waits for a free connection, be
 
 _log = logging.getLogger(__name__)
 
-logging.getLogger("psycopg").setLevel(logging.ERROR)  # it would log each retry; `Backoff` logs the outage
+logging.getLogger("psycopg").setLevel(logging.ERROR)  # it would log each retry; `FailoverBackoff` logs the outage
 
 
-class LostError(Unavailable):
+class DatabaseLostError(Unavailable):
     """The database has been down for too long."""
 
 
-class Backoff:
+class FailoverBackoff:
     """Waits between retries during a failover. After `OUTAGE_TIMEOUT`, each further change or reader is tried once."""
 
     def __init__(self) -> None:
@@ -72,7 +72,10 @@ class Backoff:
         self._attempts = 0
 
     def wait(self, error: Exception, *, is_unsure: bool = False) -> None:
-        """Sleep before a retry, or raise `LostError` after the timeout. ``is_unsure``: the change may be stored."""
+        """Sleep before a retry, or raise `DatabaseLostError` after the timeout.
+
+        ``is_unsure``: the change may be stored.
+        """
         self._attempts += 1
         if self._attempts == 1:  # often a single connection was lost, and is replaced at once
             self._since = time.monotonic()
@@ -82,13 +85,15 @@ class Backoff:
             _log.warning("the database does not answer; trying again: %s", reason)
         if time.monotonic() - self._since > OUTAGE_TIMEOUT:
             unsure = "it is not known whether this was stored; look before you try again"
-            raise LostError(f"the database does not answer: {reason}; {unsure if is_unsure else 'nothing was stored'}")
+            raise DatabaseLostError(
+                f"the database does not answer: {reason}; {unsure if is_unsure else 'nothing was stored'}"
+            )
         process_id = os.getpid()
         time.sleep(0.1)
         halt_if_forked(process_id)
 
 
-class Connection(psycopg.Connection[Row]):
+class DatabaseConnection(psycopg.Connection[Row]):
     """A connection that closes if the server does not answer in time, and that counts warnings."""
 
     def __init__(self, pgconn: psycopg.pq.abc.PGconn) -> None:
@@ -146,7 +151,7 @@ class Connection(psycopg.Connection[Row]):
         self.warnings += notice.severity_nonlocalized == "WARNING"
 
 
-class Connections:
+class DatabaseConnections:
     """The connections to one database: a pool for readers, which the caller opens, and single ones for changes."""
 
     def __init__(self, url: str) -> None:
@@ -154,10 +159,10 @@ class Connections:
         self.location = f"postgresql://{given.get('host', '')}/{given.get('dbname', '')}"  # without a password
         self._options = {**_DEFAULTS, **given}
         self._timeline = ""
-        self._backoff = Backoff()
-        self.pool: ConnectionPool[Connection] = ConnectionPool(
+        self._backoff = FailoverBackoff()
+        self.pool: ConnectionPool[DatabaseConnection] = ConnectionPool(
             make_conninfo(**self._options),
-            connection_class=Connection,
+            connection_class=DatabaseConnection,
             kwargs={"autocommit": True},
             configure=self._configure,
             min_size=1,
@@ -168,26 +173,26 @@ class Connections:
             name=f"readers of {self.location}",
         )
 
-    def open(self, timeout: float = 0) -> Connection:
+    def open(self, timeout: float = 0) -> DatabaseConnection:
         """Open a connection for changes, with a timeout in seconds for each answer; the caller closes it."""
-        connection = Connection.connect(make_conninfo(**self._options), autocommit=True)
+        connection = DatabaseConnection.connect(make_conninfo(**self._options), autocommit=True)
         connection.timeout = timeout
         self._configure(connection)
         return connection
 
-    def refuse_replaced(self, connection: Connection) -> None:
+    def refuse_replaced(self, connection: DatabaseConnection) -> None:
         """Close a connection to a server that was replaced in a failover: after a hang, it may not know that yet."""
         if connection.timeline < self._timeline:
             connection.close()
             raise psycopg.OperationalError("another server has taken over from this one")
 
-    def run[T](self, query: Callable[[Connection], T], *, waits: bool = True) -> T:
+    def run[T](self, query: Callable[[DatabaseConnection], T], *, waits: bool = True) -> T:
         """Run a query, as `take` does, and return its answer."""
         connection, answer = self.take(query, waits=waits)
         self.release(connection)
         return answer
 
-    def take[T](self, query: Callable[[Connection], T], *, waits: bool = True) -> tuple[Connection, T]:
+    def take[T](self, query: Callable[[DatabaseConnection], T], *, waits: bool = True) -> tuple[DatabaseConnection, T]:
         """Check out a connection for a reader, and return it with the result of a first query, which must be quick.
 
         A broken connection is replaced, and the query repeated, so callers do not notice when a server is lost. Raises
@@ -218,11 +223,11 @@ class Connections:
                 self._backoff.reset()
                 return connection, answer
 
-    def release(self, connection: Connection) -> None:
+    def release(self, connection: DatabaseConnection) -> None:
         """Return a connection to the pool, even if the caller is interrupted meanwhile."""
         run_shielded(lambda: self._put_back(connection))
 
-    def _put_back(self, connection: Connection) -> None:
+    def _put_back(self, connection: DatabaseConnection) -> None:
         try:
             status = connection.info.transaction_status
             if status == TransactionStatus.ACTIVE:  # its reader was interrupted
@@ -236,7 +241,7 @@ class Connections:
         finally:
             self.pool.putconn(connection)
 
-    def _configure(self, connection: Connection) -> None:
+    def _configure(self, connection: DatabaseConnection) -> None:
         """Set up a new connection."""
         for statement in _SETTINGS:
             with suppress(psycopg.errors.UndefinedObject):  # other engines do not have all of these settings

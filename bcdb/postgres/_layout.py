@@ -11,7 +11,7 @@ from psycopg import errors
 from ...errors import InputError, NotFound
 from ..tables._keys import STORE_ID
 from ..tables._store_id import new_store_id
-from ._connections import SCAN_TIMEOUT, Connection, Connections, translated
+from ._connections import SCAN_TIMEOUT, DatabaseConnection, DatabaseConnections, translated
 
 LAYOUT = 15  # the version of the tables
 WRITER = f"writer_{LAYOUT}"
@@ -72,7 +72,7 @@ _HAS_LAYOUT = """
     WHERE table_schema = current_schema() AND table_name = 'layout'"""
 
 
-def prepare(connections: Connections, *, upgrade: bool = False) -> int:
+def prepare(connections: DatabaseConnections, *, upgrade: bool = False) -> int:
     """Create missing tables, and return the layout before, 0 for none. Raises `InputError` for any other layout.
 
     With ``upgrade``, tables of an earlier layout are converted. It waits while another server rewrites the whole store.
@@ -98,7 +98,7 @@ def prepare(connections: Connections, *, upgrade: bool = False) -> int:
 def require_tables(url: str) -> None:
     """Raise `NotFound` if a database has no store."""
     try:
-        with Connections(url).open(SCAN_TIMEOUT) as connection:
+        with DatabaseConnections(url).open(SCAN_TIMEOUT) as connection:
             layout = find_layout(connection)
     except psycopg.Error as error:
         raise translated(error) from error
@@ -106,7 +106,7 @@ def require_tables(url: str) -> None:
         raise NotFound("the database has no store yet; check its address, or create one", next_step="bcdb upgrade")
 
 
-def _create(connection: Connection) -> int:
+def _create(connection: DatabaseConnection) -> int:
     """Create the tables, and return 0; or the layout, if another server has just created them."""
     values = ", ".join(f"decode('{value.hex()}', 'hex')" for value in (STORE_ID, new_store_id()))
     try:
@@ -120,7 +120,7 @@ def _create(connection: Connection) -> int:
     return 0
 
 
-def find_layout(connection: Connection, statement: str = "SELECT version FROM layout") -> int:
+def find_layout(connection: DatabaseConnection, statement: str = "SELECT version FROM layout") -> int:
     """Return the layout of the existing tables; 0 if there are none."""
     has_layout = connection.execute(_HAS_LAYOUT).fetchall()[0][0]
     return int(connection.execute(statement).fetchall()[0][0]) if has_layout else 0

@@ -12,7 +12,7 @@ from ..tables import _keys as keys
 from ..tables._reader import TablesReader, records
 from ..tables._records import EVERYTHING, MAXIMUM_NUMBER, Document, Filter, Record
 from ..tables._view import COUNTERS, DOCUMENTS, ENDED, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View
-from ._connections import SCAN_TIMEOUT, Connection, Parameters, Row, translated
+from ._connections import SCAN_TIMEOUT, DatabaseConnection, Parameters, Row, translated
 
 TABLES = {
     RESERVATIONS: ("reservation", "id", "record"),
@@ -54,11 +54,11 @@ def array(values: Sequence[Any]) -> list[Any]:
 class PostgresView(View):
     """A view over a transaction, which the caller ends."""
 
-    def __init__(self, connection: Connection) -> None:
-        self._connection: Connection | None = connection
+    def __init__(self, connection: DatabaseConnection) -> None:
+        self._connection: DatabaseConnection | None = connection
 
     @property
-    def connection(self) -> Connection:
+    def connection(self) -> DatabaseConnection:
         """The connection. Raises `Unavailable` after the view has ended."""
         if self._connection is None:
             raise Unavailable(ENDED)

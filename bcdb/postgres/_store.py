@@ -10,10 +10,10 @@ import psycopg
 from .._store import Store
 from ..tables import _keys as keys
 from ..tables._reader import fits
-from ..tables._records import Document, Key, Promise, StoreSize, Vitals, decode
+from ..tables._records import Document, DurabilityGuarantee, Key, StoreMetrics, StoreSize, decode
 from ..tables._transaction import Transaction
 from ..tables._view import View
-from ._connections import SCAN_TIMEOUT, Connection, Connections, Row, translated
+from ._connections import SCAN_TIMEOUT, DatabaseConnection, DatabaseConnections, Row, translated
 from ._layout import LAYOUT, WRITER, find_layout, prepare
 from ._reader import PostgresReader, PostgresView, has_work
 from ._transaction import ChangingView, PostgresCommitter, PostgresTransaction, changing
@@ -32,7 +32,7 @@ _log = logging.getLogger(__name__)
 
 def open_postgres(url: str, waiting: int) -> PostgresStore:
     """Open a store in a database, as `open_store` does, and log its durability guarantees."""
-    connections = Connections(url)
+    connections = DatabaseConnections(url)
     prepare(connections)
     store = PostgresStore(connections, waiting)
     for promise in connections.run(promises):
@@ -53,7 +53,7 @@ class PostgresStore(Store):
     _reader = PostgresReader
     _transaction = PostgresTransaction
 
-    def __init__(self, connections: Connections, waiting: int) -> None:
+    def __init__(self, connections: DatabaseConnections, waiting: int) -> None:
         self._connections = connections
         self._views: set[PostgresView] = set()
         connections.pool.open()
@@ -88,7 +88,7 @@ class PostgresStore(Store):
     def clock(self) -> int:
         return int(self._query("SELECT extract(epoch FROM clock_timestamp())", ())[0][0])
 
-    def vitals(self, now: int = 0) -> Vitals:
+    def vitals(self, now: int = 0) -> StoreMetrics:
         self._refuse_unusable()
         self._connections.run(_begin_view, waits=False)  # a health check must not wait until an outage is over
         return super().vitals(now)
@@ -133,9 +133,9 @@ class PostgresStore(Store):
 
 @contextmanager
 def examining(url: str) -> Iterator[tuple[dict[str, Any], PostgresView | None]]:
-    """Connect to a database, and yield fields of `DatabaseExamination`, and a view if it has the current layout."""
+    """Connect to a database, and yield fields of `DatabaseCheck`, and a view if it has the current layout."""
     try:
-        with Connections(url).open(SCAN_TIMEOUT) as connection:
+        with DatabaseConnections(url).open(SCAN_TIMEOUT) as connection:
             fields = {"promises": tuple(promises(connection)), "layout": find_layout(connection), "newest": LAYOUT}
             if fields["layout"] != LAYOUT:
                 yield fields, None
@@ -147,22 +147,22 @@ def examining(url: str) -> Iterator[tuple[dict[str, Any], PostgresView | None]]:
         raise translated(error) from error
 
 
-def _begin_view(connection: Connection) -> object:
+def _begin_view(connection: DatabaseConnection) -> object:
     """Begin a read-only transaction, which sees what is committed now."""
     return connection.execute("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; SELECT 1")
 
 
-def promises(connection: Connection) -> list[Promise]:
+def promises(connection: DatabaseConnection) -> list[DurabilityGuarantee]:
     """Return the durability guarantees of a database for acknowledged changes."""
     settings: dict[str, str] = dict(connection.execute(_SETTINGS).fetchall())
     return describe(settings, standbys=connection.execute(_STANDBYS).fetchall()[0][0])
 
 
-def describe(settings: dict[str, str], standbys: int) -> list[Promise]:
+def describe(settings: dict[str, str], standbys: int) -> list[DurabilityGuarantee]:
     """Return the guarantees that follow from some settings and the number of synchronous standbys."""
     lost = "is off: when the machine of the database stops, acknowledged changes can be lost"
     found = [
-        Promise(is_kept=False, sentence=f"{name} {lost}", following=f"set {name} = on")
+        DurabilityGuarantee(is_kept=False, sentence=f"{name} {lost}", following=f"set {name} = on")
         for name in ("fsync", "full_page_writes", "synchronous_commit")
         if settings.get(name) == "off"
     ]
@@ -175,4 +175,4 @@ def describe(settings: dict[str, str], standbys: int) -> list[Promise]:
     else:
         sentence = "changes are on more than one machine when they are acknowledged"
         following = ""
-    return [*found, Promise(is_kept=True, sentence=sentence, following=following)]
+    return [*found, DurabilityGuarantee(is_kept=True, sentence=sentence, following=following)]

@@ -18,7 +18,15 @@ from ..tables._records import Document, Record, encode
 from ..tables._transaction import TablesTransaction
 from ..tables._view import COUNTERS, HISTORY, INDEX, RESERVATIONS, SIGNATURES, WritableView
 from ..tables._writer import Batch, Committer
-from ._connections import Backoff, Connection, Connections, LostError, Parameters, Row, translated
+from ._connections import (
+    DatabaseConnection,
+    DatabaseConnections,
+    DatabaseLostError,
+    FailoverBackoff,
+    Parameters,
+    Row,
+    translated,
+)
 from ._layout import LOCK_LAYOUT, WRITER
 from ._reader import TABLES, PostgresReader, PostgresView, array, to_column
 
@@ -69,7 +77,7 @@ def _statements(table: str) -> tuple[str, str]:
 class ChangingView(PostgresView, WritableView):
     """The writable view; only one server has it at a time. It buffers its writes, and flushes them before a search."""
 
-    def __init__(self, connection: Connection, outer: ChangingView | None = None) -> None:
+    def __init__(self, connection: DatabaseConnection, outer: ChangingView | None = None) -> None:
         super().__init__(connection)
         # A cache of values by key. It has all unsent rows, so anything else can be read from the database.
         self.known: dict[tuple[str, bytes], bytes | None] = outer.known if outer else {}
@@ -219,7 +227,7 @@ class UnconfirmedError(psycopg.OperationalError):
 
 
 @contextmanager
-def changing(connection: Connection, *, lock_timeout: int = 5000) -> Iterator[ChangingView]:
+def changing(connection: DatabaseConnection, *, lock_timeout: int = 5000) -> Iterator[ChangingView]:
     """Write in one transaction, for a block that commits at its end. Other servers wait meanwhile.
 
     After any psycopg error except `UnconfirmedError`, nothing was stored. ``lock_timeout`` is how long to wait
@@ -254,18 +262,18 @@ def changing(connection: Connection, *, lock_timeout: int = 5000) -> Iterator[Ch
 class PostgresCommitter(Committer):
     """Commits changes. Each transaction stores a sequence number, which shows whether an unanswered commit happened."""
 
-    def __init__(self, connections: Connections) -> None:
+    def __init__(self, connections: DatabaseConnections) -> None:
         self.location = connections.location
         self.id = uuid4().bytes
         self._number = 0
         self._connections = connections
-        self._connection: Connection | None = None
-        self._backoff = Backoff()
+        self._connection: DatabaseConnection | None = None
+        self._backoff = FailoverBackoff()
 
     def commit(self, batch: Batch) -> None:
         try:
             self._store(batch)
-        except LostError as error:  # fail all changes, as a retry of each would wait as long again
+        except DatabaseLostError as error:  # fail all changes, as a retry of each would wait as long again
             for job in batch.jobs:
                 job.fail(error)
 
@@ -333,7 +341,7 @@ class PostgresCommitter(Committer):
             else:
                 return stored == self._number
 
-    def _connected(self) -> Connection:
+    def _connected(self) -> DatabaseConnection:
         """Return the connection. If it was lost, open a new one."""
         if self._connection is None or self._connection.closed:
             self._connection = None  # in case no new one can be opened

@@ -22,36 +22,48 @@ _CHUNK_SIZE = 64 * 1024
 
 
 class ArchiveEntry(msgspec.Struct, array_like=True, frozen=True):
-    """One stored item. Its tag, the first element in the archive, is its kind."""
+    """One item in an exported archive of the store. Its tag, the first element, is its kind."""
 
 
 class ReservationEntry(ArchiveEntry, frozen=True, tag="reservation"):
+    """A reservation in an archive of the store."""
+
     record: Record
 
 
 class HistoryEntry(ArchiveEntry, frozen=True, tag="history"):
+    """An entry of a reservation's history in an archive of the store."""
+
     reservation_id: int
     entry: bytes
 
 
 class PendingEntry(ArchiveEntry, frozen=True, tag="pending"):
+    """A row of a node's queue of workloads in an archive of the store."""
+
     node_id: str
     reservation_id: int
     workload_id: int
 
 
 class SignatureEntry(ArchiveEntry, frozen=True, tag="signature"):
+    """A used signature in an archive of the store."""
+
     tid: int
     digest: bytes
     use: SignatureUse
 
 
 class CounterEntry(ArchiveEntry, frozen=True, tag="counter"):
+    """A counter in an archive of the store."""
+
     name: str
     value: int
 
 
 class DocumentEntry(ArchiveEntry, frozen=True, tag="document"):
+    """A document of a collection in an archive of the store."""
+
     collection: str
     key: Key
     body: bytes

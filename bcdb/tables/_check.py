@@ -18,7 +18,7 @@ _log = logging.getLogger(__name__)
 _WRONG_TYPE = "it was written with a value of a wrong type, which a rebuild converts"
 
 
-class Indexed(NamedTuple):
+class IndexedRecord(NamedTuple):
     """A reservation or a document of a collection, with the index rows that it should have."""
 
     key: Key
@@ -105,24 +105,24 @@ def _describe_damage(kind: type, stored: bytes, what: str) -> str:
     return Message(f"{what} cannot be read: {_WRONG_TYPE}", code="index")
 
 
-def _each_indexed(view: View) -> Iterator[Indexed]:
+def _each_indexed(view: View) -> Iterator[IndexedRecord]:
     return (_indexed(table, *row) for table in (RESERVATIONS, DOCUMENTS) for row in view.scan(table))
 
 
-def _indexed(table: str, key: bytes, stored: bytes) -> Indexed:
+def _indexed(table: str, key: bytes, stored: bytes) -> IndexedRecord:
     collection, own = ("", keys.number(key)) if table == RESERVATIONS else keys.read_document(key)
     what = f"document {own!r} of {collection!r}" if collection else f"reservation {own}"
     try:
         if collection:
             document = decode(Document, stored, what)
-            return Indexed(own, what, document, keys.document_rows(collection, own, document))
+            return IndexedRecord(own, what, document, keys.document_rows(collection, own, document))
         record = decode(Record, stored, what)
-        return Indexed(own, what, record, keys.reservation_rows(record))
+        return IndexedRecord(own, what, record, keys.reservation_rows(record))
     except Internal, InputError:
-        return Indexed(own, what, None, {}, _describe_damage(Document if collection else Record, stored, what))
+        return IndexedRecord(own, what, None, {}, _describe_damage(Document if collection else Record, stored, what))
 
 
-def _problems_of(view: View, reader: TablesReader, indexed: Indexed) -> list[str]:
+def _problems_of(view: View, reader: TablesReader, indexed: IndexedRecord) -> list[str]:
     """Return a message for each problem of a document and its index rows."""
     key, what, stored, rows, damage = indexed
     if stored is None:

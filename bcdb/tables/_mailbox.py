@@ -22,7 +22,7 @@ _ANSWERS = keys.MAILBOX + b"a"
 
 
 class Mailbox:
-    """Reads the mailbox."""
+    """Reads the table in which customers' questions to nodes, and the answers, wait."""
 
     def __init__(self, view: View) -> None:
         self._view = view
@@ -55,7 +55,7 @@ class Mailbox:
 
 
 class WritableMailbox(Mailbox):
-    """Reads and changes the mailbox."""
+    """Reads and changes the table in which customers' questions to nodes, and the answers, wait."""
 
     _view: WritableView
 

@@ -8,7 +8,7 @@ from itertools import cycle, islice
 from ...errors import InputError, Internal
 from . import _keys as keys
 from ._mailbox import Mailbox
-from ._recent import Appended, Changed, appended_since, changed_since
+from ._recent import ChangedReservations, NewHistoryEntries, appended_since, changed_since
 from ._records import EVERYTHING, MAXIMUM_NUMBER, Document, Filter, Key, Record, SignatureUse, decode
 from ._view import COUNTERS, DOCUMENTS, HISTORY, INDEX, PENDING, RESERVATIONS, SIGNATURES, View
 
@@ -180,14 +180,14 @@ class Reader:
         """Return a number that rises with every change of a collection, and with `Store.rebuild`, for caches."""
         return self._counter(keys.version(collection))
 
-    def changed_since(self, commit: int | None) -> Changed:
+    def changed_since(self, commit: int | None) -> ChangedReservations:
         """Return the reservations whose history grew after a commit, in any process, and the last commit.
 
         Pass None the first time. The store keeps the last 4,096 commits; `Store.load` and `Store.rebuild` clear them.
         """
         return changed_since(self._view, commit)
 
-    def appended_since(self, commit: int | None, most: int = 10_000) -> Appended:
+    def appended_since(self, commit: int | None, most: int = 10_000) -> NewHistoryEntries:
         """Return the history entries that any process appended after a commit, unless they are more than ``most``.
 
         This covers the same commits as `changed_since`, except those of earlier versions.

@@ -18,14 +18,14 @@ RING_SIZE = 4096
 _SEQUENCE_OFFSET = MAXIMUM_NUMBER + 1
 
 
-class Changed(NamedTuple):
+class ChangedReservations(NamedTuple):
     """The reservations that changed since a commit."""
 
     commit: int  # the number of the last commit, to ask with next time
     ids: frozenset[int] | None  # None if the store does not know them any more: any reservation may have changed
 
 
-class Appended(NamedTuple):
+class NewHistoryEntries(NamedTuple):
     """The history entries since a commit."""
 
     commit: int  # the number of the last commit, to ask with next time
@@ -48,13 +48,15 @@ def changing_all(view: WritableView) -> Iterator[None]:
     view.put(COUNTERS, keys.LAST_COMMIT, keys.ID.pack(number))
 
 
-def changed_since(view: View, commit: int | None) -> Changed:
+def changed_since(view: View, commit: int | None) -> ChangedReservations:
     """Implement `Reader.changed_since`."""
     last, numbers = _numbers_since(view, commit)
-    return Changed(last, None if numbers is None else frozenset(each for each in numbers if each < _SEQUENCE_OFFSET))
+    return ChangedReservations(
+        last, None if numbers is None else frozenset(each for each in numbers if each < _SEQUENCE_OFFSET)
+    )
 
 
-def appended_since(view: View, commit: int | None, limit: int) -> Appended:
+def appended_since(view: View, commit: int | None, limit: int) -> NewHistoryEntries:
     """Implement `Reader.appended_since`."""
     last, numbers = _numbers_since(view, commit)
     if (
@@ -62,10 +64,12 @@ def appended_since(view: View, commit: int | None, limit: int) -> Appended:
         or len(numbers) > 2 * limit
         or 2 * sum(each >= _SEQUENCE_OFFSET for each in numbers) != len(numbers)
     ):
-        return Appended(last, None)
+        return NewHistoryEntries(last, None)
     pairs = zip(numbers[::2], numbers[1::2], strict=True)
     history_keys = (keys.PAIR.pack(number, shifted - _SEQUENCE_OFFSET) for number, shifted in pairs)
-    return Appended(last, [(keys.pair(key)[0], entry) for key, entry in view.fetch(HISTORY, history_keys) if entry])
+    return NewHistoryEntries(
+        last, [(keys.pair(key)[0], entry) for key, entry in view.fetch(HISTORY, history_keys) if entry]
+    )
 
 
 def _numbers_since(view: View, commit: int | None) -> tuple[int, list[int] | None]:

@@ -113,7 +113,7 @@ EVERYTHING = Filter()
 """The filter that keeps every reservation."""
 
 
-class Expected(msgspec.Struct, frozen=True, kw_only=True):
+class PrefetchHint(msgspec.Struct, frozen=True, kw_only=True):
     """A prefetch hint: what a change will read. It saves round trips to a database."""
 
     reservation_id: int = 0  # a reservation; 0 for none
@@ -179,7 +179,7 @@ class StoreSize(NamedTuple):
     readers: int = 0  # how many views are open, in all processes
 
 
-class Promise(NamedTuple):
+class DurabilityGuarantee(NamedTuple):
     """A durability guarantee of a database: whether acknowledged changes survive a crash of its machine."""
 
     is_kept: bool
@@ -187,7 +187,7 @@ class Promise(NamedTuple):
     following: str = ""  # the next step for the operator
 
 
-class WriterFigures:
+class WriterMetrics:
     """The metrics of a store's writer since its start."""
 
     def __init__(self) -> None:
@@ -199,7 +199,7 @@ class WriterFigures:
         self.busy_since = 0.0  # when it began with the current changes, by the same clock; 0 while it is idle
 
 
-class Vitals(msgspec.Struct, frozen=True, kw_only=True):
+class StoreMetrics(msgspec.Struct, frozen=True, kw_only=True):
     """The statistics of a store that are cheap to collect, for health checks and metrics."""
 
     layout: int  # the version of the stored layout
@@ -214,11 +214,11 @@ class Vitals(msgspec.Struct, frozen=True, kw_only=True):
     room: StoreSize  # the size of the file
     waiting: int  # how many changes wait to be stored
     most_waiting: int  # how many can wait
-    writer: WriterFigures  # the metrics of the writer
+    writer: WriterMetrics  # the metrics of the writer
     writes: bool  # whether it accepts changes
 
 
-class Upgraded(msgspec.Struct, frozen=True):
+class UpgradeResult(msgspec.Struct, frozen=True):
     """The layout of a store before it was upgraded, or 0 if there was no store, and after."""
 
     before: int

@@ -18,7 +18,7 @@ from weakref import WeakSet
 
 from ...common.greenlets import halt_if_forked
 from ...errors import Overloaded, Unavailable
-from ._records import Expected, WriterFigures
+from ._records import PrefetchHint, WriterMetrics
 from ._transaction import Transaction
 from ._view import CLOSED
 
@@ -47,10 +47,10 @@ def origin_name(number: int) -> str:
     return f"{_process[0]}-{number}"
 
 
-class Job[T]:
+class WriteRequest[T]:
     """A waiting change, with its origin for the log. Its future has the result after the commit."""
 
-    def __init__(self, change: Change[T], origin: int = 0, expected: Expected | None = None) -> None:
+    def __init__(self, change: Change[T], origin: int = 0, expected: PrefetchHint | None = None) -> None:
         self.origin = origin
         self.expected = expected
         self.future: Future[T] = Future()
@@ -92,13 +92,13 @@ class Job[T]:
 class Batch:
     """The changes of one commit. Iterating also takes the changes that are submitted meanwhile."""
 
-    def __init__(self, first: Job[Any], take: Callable[[], Job[Any] | None] = lambda: None) -> None:
+    def __init__(self, first: WriteRequest[Any], take: Callable[[], WriteRequest[Any] | None] = lambda: None) -> None:
         self.jobs = [first]  # the changes taken so far
         self.ran = perf_counter()  # when all changes had run, and the commit began
         self._take = take
         self._has_run: Event | None = None  # None until the first change runs
 
-    def __iter__(self) -> Iterator[Sequence[Job[Any]]]:
+    def __iter__(self) -> Iterator[Sequence[WriteRequest[Any]]]:
         """Yield the changes taken so far, then groups of waiting ones, until none waits."""
         group = list(self.jobs)
         self._has_run = Event()
@@ -132,8 +132,8 @@ class Committer(ABC):
     def commit(self, batch: Batch) -> None:
         """Run changes one after another in one transaction, and wait until it is durable.
 
-        If a change raises an error, that is its result (`Job.fail`), and its writes are rolled back. If this method
-        raises an error, none of the changes may be stored; several changes are then retried one by one.
+        If a change raises an error, that is its result (`WriteRequest.fail`), and its writes are rolled back. If this
+        method raises an error, none of the changes may be stored; several changes are then retried one by one.
         """
 
     @abstractmethod
@@ -147,12 +147,12 @@ class Writer:
     def __init__(self, committer: Committer, max_waiting: int = WAITING) -> None:
         self.process = os.getpid()
         self.max_waiting = max_waiting
-        self.figures = WriterFigures()
+        self.figures = WriterMetrics()
         self.listeners: list[Listener] = []
         self.stopping = False
         self.is_committing = False  # whether changes run, and not their listeners or callbacks
         self._committer = committer
-        self._queue: deque[Job[Any]] = deque()
+        self._queue: deque[WriteRequest[Any]] = deque()
         self._woken = Event()
         self._batch: Batch | None = None  # the one that is being stored
         self._sleeps = False  # whether the thread waits without a timeout
@@ -179,10 +179,10 @@ class Writer:
         self._woken.set()
 
     def submit[T](
-        self, change: Change[T], origin: int = 0, expected: Expected | None = None, *, more: bool = False
+        self, change: Change[T], origin: int = 0, expected: PrefetchHint | None = None, *, more: bool = False
     ) -> Future[T]:
         """Queue a change. With ``more``, it can wait a moment for the next one, or for `wake`."""
-        job = Job(change, origin, expected)
+        job = WriteRequest(change, origin, expected)
         with self._submit_lock:
             if self.stopping:
                 raise Unavailable(CLOSED)
@@ -238,7 +238,7 @@ class Writer:
             self.figures.busy_since = 0.0
         return not (self.stopping and not self._queue)
 
-    def _take(self) -> Job[Any] | None:
+    def _take(self) -> WriteRequest[Any] | None:
         """Return the next change that was not cancelled; None if there is none."""
         while self._queue:
             job = self._queue.popleft()
@@ -276,7 +276,7 @@ class Writer:
         for job in jobs:
             job.answer()
 
-    def _record_metrics(self, jobs: Sequence[Job[Any]], begun: float, ran: float, ended: float) -> None:
+    def _record_metrics(self, jobs: Sequence[WriteRequest[Any]], begun: float, ran: float, ended: float) -> None:
         """Update the metrics for a commit, and log it, with a warning if it was slow."""
         self.figures.batches.note(len(jobs))
         self.figures.transactions.note(ended - begun)

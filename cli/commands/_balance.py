@@ -149,7 +149,7 @@ def keep_receipts(session: Session, lines: Sequence[apps.StatementLine]) -> None
         session.note(as_sentence(error.message), Style.WARNING)
 
 
-def report_resent(session: Session, resent: apps.Resent) -> None:
+def report_resent(session: Session, resent: apps.ResendResult) -> None:
     """Say which deposits the server had forgotten, and which receipts it refuses."""
     for deposit in resent.counted:
         session.note(f'The server had forgotten {deposit.amount} {deposit.currency} of "{deposit.source}".')

@@ -71,21 +71,21 @@ def _choose_farms(session: Session, farm: str) -> list[FarmEntry]:
     return [entry for entry in farms if manager.farms_terms(farm_id=entry.id).private]
 
 
-class Accepted(NamedTuple):
-    """How a user logs in after she has accepted her invitation."""
+class AcceptedInvitation(NamedTuple):
+    """How a user logs in after accepting an invitation."""
 
     address: str
     user: str
     key: str
 
 
-def accept_link(session: Session, link: str, key_name: str, *, no_passphrase: bool) -> Accepted:
+def accept_link(session: Session, link: str, key_name: str, *, no_passphrase: bool) -> AcceptedInvitation:
     """Accept an invitation. A new key is stored first and never removed, so the command can be repeated."""
     address, invitation = invitations.read_link(link)
     with client.connect(server_beside(address), connect_timeout=CONNECT_TIMEOUT) as grid:
         user = grid.users_get_invitation(invitation=invitation.public_key)
         if user.public_key:
-            return Accepted(address, user.name, _find_accepted_key(session, address, user, key_name))
+            return AcceptedInvitation(address, user.name, _find_accepted_key(session, address, user, key_name))
         key_name = key_name or _ensure_key(session, user.name, no_passphrase=no_passphrase)
         key = session.key(key_name)  # a key whose passphrase is forgotten must not use up the invitation
         try:
@@ -93,7 +93,7 @@ def accept_link(session: Session, link: str, key_name: str, *, no_passphrase: bo
         except Unavailable as error:
             error.add_note("Your key is kept. Run the same command again.")
             raise
-    return Accepted(address, user.name, key_name)
+    return AcceptedInvitation(address, user.name, key_name)
 
 
 def _ensure_key(session: Session, name: str, *, no_passphrase: bool) -> str:
@@ -127,7 +127,7 @@ def _find_accepted_key(session: Session, address: str, user: InvitedUser, key_na
     raise error
 
 
-def explain_browser_login(session: Session, accepted: Accepted) -> None:
+def explain_browser_login(session: Session, accepted: AcceptedInvitation) -> None:
     """Say how the key gets into a browser."""
     page = f"{accepted.address}/login" if accepted.address.startswith("http") else "the dashboard"
     session.note(f"For the browser, open {page}, and choose “Log in with a key of another device”.")

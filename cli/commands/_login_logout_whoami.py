@@ -15,7 +15,7 @@ from typer import Argument, Option
 
 from ...errors import InputError, NotFound, PermissionDenied, Unavailable, WorkloadManagerError, printable
 from .._command import NO_SETTINGS, REFUSED, NoPassphrase, command
-from .._files import Grid, Logins, read_logins, write_logins
+from .._files import SavedLogin, SavedLogins, read_logins, write_logins
 from .._lazy import address, bcdb, schema
 from .._session import Session
 from .._text import Column, Style
@@ -32,7 +32,7 @@ COLUMNS: Sequence[Column[dict[str, Any]]] = (
 )
 
 
-def _require(name: str, logins: Logins) -> None:
+def _require(name: str, logins: SavedLogins) -> None:
     if name not in logins["grids"]:
         similar = schema.near_miss(name, logins["grids"])
         raise NotFound(f'there is no login "{printable(name)}"{similar}', next_step="login" if similar else HOW)
@@ -111,7 +111,7 @@ def _join(session: Session, link: str, key: str, name: str, *, no_passphrase: bo
     explain_browser_login(session, accepted)
 
 
-def _use(session: Session, logins: Logins, name: str, login: Grid) -> None:
+def _use(session: Session, logins: SavedLogins, name: str, login: SavedLogin) -> None:
     """Store a login as the one that commands use."""
     replaced = logins["grids"].get(name)
     logins["grids"][name] = login
@@ -135,7 +135,7 @@ def _offer_key_chain(session: Session) -> None:
                 session.note(f"Warning: {error.message}. Each command will ask for it.", Style.WARNING)
 
 
-def _say_limits(session: Session, login: Grid) -> None:
+def _say_limits(session: Session, login: SavedLogin) -> None:
     """Print what later commands need in addition to a login, and which variables override it."""
     if login["role"] and not login["login"]:
         session.note("The secret is not stored: give it to each command, or set WORKLOADMANAGER_SECRET.")
@@ -156,14 +156,14 @@ def _advise_guest(session: Session, server: str) -> None:
     session.next_step(shlex.join(("login", server, "--user", names[0], "--key", names[0])))
 
 
-def _with_key(session: Session, login: Grid, key: str) -> Grid:
+def _with_key(session: Session, login: SavedLogin, key: str) -> SavedLogin:
     """Return a stored login with another key, if one is given and the server takes it."""
     if not key:
         return login
     return {**_try(session, login["connect"], login.get("identity", login["role"]), key), "role": login["role"]}
 
 
-def _name_for(login: Grid, grids: Mapping[str, Grid]) -> str:
+def _name_for(login: SavedLogin, grids: Mapping[str, SavedLogin]) -> str:
     """Return the default name of a login: its host, or ``fred@host`` if somebody else's login has that name."""
     host = re.sub(r"^\w+://|:8901$", "", login["connect"])
     own = f"{login['role'].rpartition(':')[2] or 'guest'}@{host}"
@@ -171,13 +171,13 @@ def _name_for(login: Grid, grids: Mapping[str, Grid]) -> str:
     return next(name for name in names if name not in grids or _is_same(grids[name], login))
 
 
-def _is_same(one: Grid, other: Grid) -> bool:
+def _is_same(one: SavedLogin, other: SavedLogin) -> bool:
     """Return whether two logins are those of one person at one server."""
     field: Literal["identity", "role"] = "identity" if "identity" in one and "identity" in other else "role"
     return (one["connect"], one.get(field)) == (other["connect"], other.get(field))
 
 
-def _try(session: Session, server: str, role: str, key: str) -> Grid:
+def _try(session: Session, server: str, role: str, key: str) -> SavedLogin:
     """Log in at a server, and return the login to store. Missing options come from environment variables."""
     server = address.server_beside(server)
     parsed = address.parse_address(server)
@@ -199,11 +199,11 @@ def _try(session: Session, server: str, role: str, key: str) -> Grid:
     return login
 
 
-def _options(session: Session, server: str) -> Grid:
+def _options(session: Session, server: str) -> SavedLogin:
     return {"connect": server, "role": session.option("role") or "", "login": session.option("login") or ""}
 
 
-def _described(name: str, login: Grid) -> str:
+def _described(name: str, login: SavedLogin) -> str:
     """Return a login as ``home (tls://grid.example:8901), as user:alice``."""
     return f"{name} ({login['connect']})" + (f", as {login['role']}" if login["role"] else "")
 
@@ -272,7 +272,7 @@ def log_out(session: Session, name: Name = "", *, forget_all: All = False) -> No
     session.say({"forgotten": name}, f"The login {name} is forgotten.")
 
 
-def _forget_passphrases(session: Session, remaining: Iterable[Grid]) -> None:
+def _forget_passphrases(session: Session, remaining: Iterable[SavedLogin]) -> None:
     """Take the passphrases out of the key chain that no remaining login needs."""
     unneeded = set(session.key_chain.list_kept())
     for login in remaining:

@@ -51,7 +51,7 @@ To be the operator, log in there with a secret:
 """
 
 
-class Order(NamedTuple):
+class DemoOrder(NamedTuple):
     """A reservation of the demo."""
 
     ago: float  # how many hours ago it was registered
@@ -80,7 +80,7 @@ class DemoGrid:
         self._numbers = count(1)
         self._simulation = Simulation()
         self._data = tomllib.loads(Path(__file__).with_name("demo.toml").read_text("utf-8"))
-        self._orders = [Order(**order) for order in self._data["orders"]]
+        self._orders = [DemoOrder(**order) for order in self._data["orders"]]
         self._ago = 30.0 * 24 * _HOUR
         self._chance = random.Random(3)  # noqa: S311 - for a demo
         http = Http(listen=address, **self._data["web"])
@@ -213,12 +213,12 @@ class DemoGrid:
             resource = {name: int(amount * share) for name, amount in used.items()}
             self.manager.nodes_update_used_capacity(node_id=node_id, resource=resource)
 
-    def _background(self) -> Iterator[Order]:
+    def _background(self) -> Iterator[DemoOrder]:
         """Yield older reservations, most of which are deployed."""
         for number in range(60):
             node = self._chance.randrange(len(self._nodes) - 2)
             customer = self._chance.choice(self._data["customers"])
-            order = Order(
+            order = DemoOrder(
                 719 - 11.6 * number, f"Site {number + 1}", customer, f"c{node} v{node}", site=f"site-{number + 1}"
             )
             if number % 20:
@@ -226,7 +226,7 @@ class DemoGrid:
             else:
                 yield order._replace(steps=1, left=20 - order.ago)
 
-    def _life(self, order: Order) -> Iterator[None]:
+    def _life(self, order: DemoOrder) -> Iterator[None]:
         """Do one step of a reservation at a time: register it, let everybody sign, and let its nodes report."""
         made = self.manager.reservation_register(reservation=self._reservation(order))
         for part in (part for network in made.data_reservation.networks for part in network.network_resources):
@@ -248,7 +248,7 @@ class DemoGrid:
                 self.manager.workload_deleted(workload_id=workload.workload_id, node_id=workload.node_id)
             yield
 
-    def _reservation(self, order: Order) -> dict[str, Any]:
+    def _reservation(self, order: DemoOrder) -> dict[str, Any]:
         """Return the reservation, with a network for its containers and machines."""
         now = int(time.time())
         nodes = list(self._nodes)

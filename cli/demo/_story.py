@@ -26,7 +26,7 @@ from ...common.extras import require_library
 from ...drafts import complete, make_network
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable, WorkloadManagerError
 from ...models.manager import Manager
-from ...node import Machine, Options, problems
+from ...node import Machine, MachineOptions, problems
 from ...rules import Purpose
 from ...threebot._launcher import start
 from .._lazy import apps
@@ -48,7 +48,7 @@ type LogIn = Callable[[str | None, signing.Key | None], Manager]
 """Returns a client for a role and a key, or the shared workload manager."""
 
 
-class Server:
+class DemoServer:
     """A server in another process, where everybody logs in with a key."""
 
     def __init__(self, folder: Path, timeout: float) -> None:
@@ -93,7 +93,7 @@ class Server:
             self.kill()
 
 
-class Person(NamedTuple):
+class DemoUser(NamedTuple):
     """A user in the phonebook, with the handle or client for their calls."""
 
     name: str
@@ -102,7 +102,7 @@ class Person(NamedTuple):
     calls: Manager
 
 
-class Node:
+class DemoNode:
     """A node that runs workloads in a folder, or simulates them if it has none."""
 
     def __init__(self, name: str, log_in: LogIn, folder: Path | None) -> None:
@@ -112,7 +112,9 @@ class Node:
         self.agent = NodeAgent(self.calls, key=self.key, deploy=self._deploy, delete=self._delete)
         unseal = partial(signing.unseal, self.key)
         self.machine = (
-            Machine(self.key.node_id, unseal, Options(folder / name, "100M", image_space="200M")) if folder else None
+            Machine(self.key.node_id, unseal, MachineOptions(folder / name, "100M", image_space="200M"))
+            if folder
+            else None
         )
         self._begun: dict[str, Workload] = {}  # by global workload id, what is on the machine
         self.meanwhile: Callable[[], None] = lambda: None  # runs before the second workload is reported
@@ -176,8 +178,8 @@ def _podman(*arguments: str) -> bool:
     return False
 
 
-class Story:
-    """The life of a reservation, step by step.
+class DemoScenario:
+    """The steps of ``workloadmanager demo``: the life of one reservation.
 
     Arguments:
         log_in: makes the clients.
@@ -185,14 +187,14 @@ class Story:
         folder: of real nodes; None to simulate them.
     """
 
-    def __init__(self, log_in: LogIn, server: Server | None, folder: Path | None) -> None:
+    def __init__(self, log_in: LogIn, server: DemoServer | None, folder: Path | None) -> None:
         self._log_in = log_in
         self._server = server
         self._stranger = log_in(None, None)
         names = ("customer", "co-signer A", "co-signer B", "co-signer C", "farmer north", "farmer south", "outsider")
         self._customer, *self._cosigners, north, south, self._outsider = map(self._person, names)
         self._farmers = (north, south)
-        self._nodes = (Node("node north", log_in, folder), Node("node south", log_in, folder))
+        self._nodes = (DemoNode("node north", log_in, folder), DemoNode("node south", log_in, folder))
         self._registered: Reservation | None = None
         self.steps = 0
 
@@ -202,11 +204,11 @@ class Story:
             raise RuntimeError("the reservation is not registered yet")
         return self._registered
 
-    def _person(self, name: str) -> Person:
+    def _person(self, name: str) -> DemoUser:
         key = signing.Key.generate()
         entry = json.dumps({"name": name, "pubkey": key.public_key})
         tid = self._stranger.users_register(json=entry, signature=signing.sign_user(key, entry)).id
-        return Person(name, tid, key, self._log_in(f"user:{tid}", key))
+        return DemoUser(name, tid, key, self._log_in(f"user:{tid}", key))
 
     def close(self) -> None:
         """Remove what real nodes still run."""
@@ -267,7 +269,7 @@ class Story:
         self._registered = calls.reservation_register(reservation=reservation)
         self._step("customer", f"registers reservation {self._reservation.id}: 4 workloads on 2 nodes")
 
-    def _signs(self, person: Person, purpose: Purpose, what: str) -> None:
+    def _signs(self, person: DemoUser, purpose: Purpose, what: str) -> None:
         reply = apps.sign_reservation(person.calls, self._reservation, purpose, person.tid, person.key)
         self._step(person.name, f"{what}: {len(reply.signed)} of {reply.needed}")
 
@@ -337,13 +339,13 @@ def run(*, gedis: bool, simulate: bool, timeout: float) -> int:
     try:
         with TemporaryDirectory(prefix="workloadmanager-demo-") as name, ExitStack() as stack:
             folder = Path(name)
-            server = stack.enter_context(closing(Server(folder, timeout))) if gedis else None
+            server = stack.enter_context(closing(DemoServer(folder, timeout))) if gedis else None
             log_in = (
                 server.log_in
                 if server
                 else _share_manager(stack.enter_context(start(folder / "bcdb", timeout=timeout)))
             )
-            story = Story(log_in, server, None if simulate else stack.enter_context(_folder_of_nodes(folder)))
+            story = DemoScenario(log_in, server, None if simulate else stack.enter_context(_folder_of_nodes(folder)))
             stack.enter_context(closing(story))
             story.run()
     except WorkloadManagerError as error:

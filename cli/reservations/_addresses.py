@@ -11,12 +11,12 @@ from ._access import connect_hint
 
 if TYPE_CHECKING:
     from ...models.replies import ReservationWithStatus
-    from ...rules.status._entrances import Address, OpenPort
+    from ...rules.status._endpoints import OpenPort, WorkloadAddress
 
 
 def say_how_to_reach(session: Session, reply: ReservationWithStatus) -> None:
     """Print how to connect to the network, the addresses of the running workloads, and the published URLs."""
-    from ...rules.status._entrances import read_entrances  # slow to load
+    from ...rules.status._endpoints import read_entrances  # slow to load
 
     if session.as_json:
         return
@@ -40,7 +40,7 @@ def say_how_to_reach(session: Session, reply: ReservationWithStatus) -> None:
         session.show(printable(f"{name} runs at {urls}" if name else f"It answers everybody at {urls}"))
 
 
-def _name_address(address: Address) -> str:
+def _name_address(address: WorkloadAddress) -> str:
     return f"{address.text} ({address.workload.name})" if address.workload.name else address.text
 
 

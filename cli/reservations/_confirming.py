@@ -43,7 +43,7 @@ EXTENSION = "The number in the reference of a payment, as 1 for 'order 7 extensi
 Extension = Annotated[int, Option(metavar="N", min=0, help=EXTENSION)]
 
 
-class Expected(NamedTuple):
+class ExpectedPayment(NamedTuple):
     """The options ``--until``, ``--amount`` and ``--extension``, as typed; empty or 0 if not given."""
 
     until: str = ""
@@ -51,7 +51,7 @@ class Expected(NamedTuple):
     extension: int = 0
 
 
-class Asked(NamedTuple):
+class SigningSubject(NamedTuple):
     """What is signed: the reservation itself, or an extension request."""
 
     number: int  # of the request; 0 for the reservation itself
@@ -70,7 +70,7 @@ class Asked(NamedTuple):
 
 
 def check_reservation(
-    session: Session, reply: ReservationWithStatus, signer: int, expected: Expected, *, as_farmer: bool
+    session: Session, reply: ReservationWithStatus, signer: int, expected: ExpectedPayment, *, as_farmer: bool
 ) -> None:
     """Show what a signature for a new reservation confirms. Raise `Conflict` if the signer expects something else."""
     first = reply.reservation.data_reservation.expiration_reservation
@@ -84,7 +84,7 @@ def check_reservation(
     first = max((payment.ends for payment in payments), default=first)
     waited = max((int(time()) - payment.begins for payment in reply.status.payments if payment.amount), default=0)
     moves = as_farmer and str(reply.reservation.next_action) in SIGNING and waited > rules.MAX_WAIT
-    asked = Asked(0, first + waited if moves else first, payments)
+    asked = SigningSubject(0, first + waited if moves else first, payments)
     if not (_matches(asked, expected) or _matches(asked._replace(until=first), expected)):
         raise _mismatch(f"reservation {reply.reservation.id} is for {asked}", expected)
     if not as_farmer:
@@ -95,8 +95,8 @@ def check_reservation(
 
 
 def checked_request(
-    session: Session, reply: ReservationWithHistoryAndStatus, signer: int, expected: Expected, *, as_farmer: bool
-) -> Asked:
+    session: Session, reply: ReservationWithHistoryAndStatus, signer: int, expected: ExpectedPayment, *, as_farmer: bool
+) -> SigningSubject:
     """Show and return the extension request that a co-signer or a farmer wants to sign.
 
     ``reply`` has the history and the status. By default, the request is the one that waits for this signer.
@@ -149,7 +149,7 @@ def next_signature(session: Session, reply: ReservationWithStatus | None) -> str
             continue
         purpose = rules.PURPOSE_OF[tasks[0].does]
         if purpose in (rules.Purpose.extend, rules.Purpose.extend_paid):
-            asked = Asked(reply.status.requests, reply.status.asked, ())
+            asked = SigningSubject(reply.status.requests, reply.status.asked, ())
             which = _name_request(reply, asked, tid if purpose is rules.Purpose.extend_paid else 0)
             return f"reservation extend {reply.reservation.id}{option} {which}"
         is_revision = purpose in (rules.Purpose.change, rules.Purpose.change_paid)
@@ -175,7 +175,7 @@ def repeat_signer(session: Session) -> str:
     return "".join(f" --{name} {quote(session.params[name])}" for name in ("key", "tid") if session.params.get(name))
 
 
-def _name_request(reply: ReservationWithStatus, request: Asked, farmer: int) -> str:
+def _name_request(reply: ReservationWithStatus, request: SigningSubject, farmer: int) -> str:
     """Return the option that names a request: by its amount if it has just one, or else by its end.
 
     A farmer who is the customer gives its number, as her ``--until`` would ask for that end.
@@ -188,7 +188,7 @@ def _name_request(reply: ReservationWithStatus, request: Asked, farmer: int) -> 
     return f"--until {time_text(request.until).replace(' ', 'T')}"
 
 
-def _request(session: Session, reply: ReservationWithStatus, number: int, farmer: int) -> Asked:
+def _request(session: Session, reply: ReservationWithStatus, number: int, farmer: int) -> SigningSubject:
     """Return a request with its payments to a farmer, or to all for 0. A replaced one is priced at today's rates."""
     status = reply.status
     reservation_id = reply.reservation.id
@@ -203,7 +203,7 @@ def _request(session: Session, reply: ReservationWithStatus, number: int, farmer
         payments = [as_payment(price, number, until, "") for price in prices if farmer in (0, price.farmer_tid)]
         for payment in payments:
             payment.reference = re.sub(r"(?<=extension )[0-9]+", str(number), payment.reference)
-    return Asked(number, until, payments)
+    return SigningSubject(number, until, payments)
 
 
 def _replaces_unanswered(reply: ReservationWithHistoryAndStatus, number: int, signer: int, farmer: int) -> bool:
@@ -222,7 +222,7 @@ def _replaces_unanswered(reply: ReservationWithHistoryAndStatus, number: int, si
     return str(signer) != customer and number - 1 not in answered
 
 
-def _matches(asked: Asked, expected: Expected) -> bool:
+def _matches(asked: SigningSubject, expected: ExpectedPayment) -> bool:
     """Return whether the end and the amount are as expected. The end is compared at the precision that was typed."""
     if text := expected.until.strip():
         end = int(text) if re.fullmatch("[0-9]{9,10}", text) else moment_in(text)
@@ -234,7 +234,7 @@ def _matches(asked: Asked, expected: Expected) -> bool:
     return not expected.amount or is_amount(asked, expected.amount)
 
 
-def is_amount(asked: Asked, typed: str) -> bool:
+def is_amount(asked: SigningSubject, typed: str) -> bool:
     """Return whether the payments add up to the amount that a signer typed."""
     sums = sums_of(asked.payments)
     if not (sums or asked.is_free):
@@ -244,13 +244,17 @@ def is_amount(asked: Asked, typed: str) -> bool:
     return any(amount == total and currency in ("", name) for name, total in sums.items()) if sums else not amount
 
 
-def _mismatch(asked: str, expected: Expected) -> Conflict:
+def _mismatch(asked: str, expected: ExpectedPayment) -> Conflict:
     typed = " ".join(filter(None, (expected.amount, expected.until and f"until {expected.until}")))
     return Conflict(f"{asked}, not {typed}; nothing is signed", path="--amount" if expected.amount else "--until")
 
 
 def _with_commands(
-    session: Session, error: WorkloadManagerError, reply: ReservationWithStatus, offered: Sequence[Asked], farmer: int
+    session: Session,
+    error: WorkloadManagerError,
+    reply: ReservationWithStatus,
+    offered: Sequence[SigningSubject],
+    farmer: int,
 ) -> WorkloadManagerError:
     """Add notes to an error: the command that signs each request, and those that confirm money for replaced ones."""
     command = f"reservation extend {reply.reservation.id}{repeat_signer(session)}"
@@ -264,7 +268,7 @@ def _with_commands(
     return error
 
 
-def _replaced(session: Session, reply: ReservationWithStatus, farmer: int) -> Iterator[Asked]:
+def _replaced(session: Session, reply: ReservationWithStatus, farmer: int) -> Iterator[SigningSubject]:
     """Yield the last few earlier requests that a farmer has not confirmed, unless they were free."""
     own = [payment for payment in reply.status.payments if payment.farmer_tid == farmer]
     numbers = [
@@ -274,7 +278,7 @@ def _replaced(session: Session, reply: ReservationWithStatus, farmer: int) -> It
         yield from (_request(session, reply, number, farmer) for number in numbers[-3:])
 
 
-def _say_confirmed(session: Session, asked: Asked, reason: str = "") -> None:
+def _say_confirmed(session: Session, asked: SigningSubject, reason: str = "") -> None:
     """Tell a farmer what her signature confirms: the amount, the reference and the end."""
     until = f"until {date(asked.until)}{reason}"
     if asked.is_free:
@@ -287,7 +291,7 @@ def _say_confirmed(session: Session, asked: Asked, reason: str = "") -> None:
     session.note(f"It is for {references}, {until}." if references else f"It is for the time {until}.")
 
 
-def confirm_release(session: Session, asked: Asked, expected: Expected) -> None:
+def confirm_release(session: Session, asked: SigningSubject, expected: ExpectedPayment) -> None:
     """Ask a farmer before she confirms a bill that a balance has paid. In a script, she has to give its amount."""
     if not any(payment.state == "prepaid" for payment in asked.payments):
         return

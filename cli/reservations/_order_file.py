@@ -26,7 +26,7 @@ def read_order(
     *,
     access: str | None,
     gateway: str = "",
-) -> drafts.Order:
+) -> drafts.FileOrder:
     """Read an order file, which ``key`` will sign. ``access`` is the value of ``--access``; None for --no-access."""
     text = read_text(file)
     is_stdin = file == STANDARD
@@ -42,7 +42,7 @@ def read_order(
         apps.make_sources(Path() if is_stdin else Path(file).parent, os.environ, requirements, given_logins(logins)),
         customer=lambda: _own_tid(session, key),
     )
-    order = drafts.Order(session.manager, text, "stdin" if is_stdin else file, int(time()), sources)
+    order = drafts.FileOrder(session.manager, text, "stdin" if is_stdin else file, int(time()), sources)
     if node and not order.gets_node:
         raise InputError("is for workloads without a node_id, and the file has none", path="--node")
     if access and not order.gets_network:

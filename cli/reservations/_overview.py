@@ -68,7 +68,7 @@ def _list_app_columns(
     replies: Mapping[int, ReservationWithStatus], end: Column[Reservation]
 ) -> list[Column[Reservation]]:
     """Return the columns that a customer gets in place of those about the protocol."""
-    from ...rules.status._entrances import read_entrances  # slow to load
+    from ...rules.status._endpoints import read_entrances  # slow to load
     from ...rules.status._states import read_app_state
 
     def name_state(row: Reservation) -> str:

@@ -55,7 +55,7 @@ def preview(session: Session, reservation: Reservation, prices: list[dict[str, A
             with suppress(WorkloadManagerError):  # the directory may not tell it
                 owners[node_id] = directory.get_farm(directory.get_node(node_id).farm_id).threebot_id
     known = rules.KnownEntries(farmers={node_id: tid for node_id, tid in owners.items() if tid})
-    case = rules.Case(reservation, rules.farmers_of(data, known, rules.Settings(unknown_nodes="declared")))
+    case = rules.ReservationState(reservation, rules.farmers_of(data, known, rules.Settings(unknown_nodes="declared")))
 
     def signers(purpose: rules.Purpose) -> str:
         return ", ".join(f"{phonebook.get(tid).name} ({tid})" for tid in rules.signers_of(case, purpose))

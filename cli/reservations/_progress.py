@@ -28,7 +28,7 @@ def choose_display(session: Session) -> apps.Display:
 
 
 @contextmanager
-def _show_wait(session: Session, progress: apps.Tracker) -> Iterator[Callable[[], None]]:
+def _show_wait(session: Session, progress: apps.ProgressTracker) -> Iterator[Callable[[], None]]:
     console = _open_terminal(session)
     display = partial(_redraw, console) if console else apps.report_progress(lambda event: session.note(event.text))
     try:
@@ -41,7 +41,7 @@ def _show_wait(session: Session, progress: apps.Tracker) -> Iterator[Callable[[]
 
 
 @contextmanager
-def _redraw(console: Console, progress: apps.Tracker) -> Iterator[Callable[[], None]]:
+def _redraw(console: Console, progress: apps.ProgressTracker) -> Iterator[Callable[[], None]]:
     """Yield the function that draws ``progress`` after an update. Its last state stays on the terminal."""
     from rich.live import Live
 
@@ -64,7 +64,7 @@ def _open_terminal(session: Session) -> Console | None:
     return console if console.is_interactive else None
 
 
-def _draw_screen(console: Console, progress: apps.Tracker) -> RenderableType:
+def _draw_screen(console: Console, progress: apps.ProgressTracker) -> RenderableType:
     """Return the summary, and as many lines as the terminal has room for. Pulls are the last to be left out."""
     from rich.console import Group
     from rich.text import Text
@@ -79,7 +79,7 @@ def _draw_screen(console: Console, progress: apps.Tracker) -> RenderableType:
     return Group(heading, _draw_lines(console, shown), Text(f"  and {len(hidden)} more", "dim"))
 
 
-def _draw_lines(console: Console, lines: Sequence[apps.Line]) -> RenderableType:
+def _draw_lines(console: Console, lines: Sequence[apps.ProgressLine]) -> RenderableType:
     """Return a table whose rows never wrap. Its cells are `Text`, so that rich reads no markup in what a node says."""
     from rich.table import Table
     from rich.text import Text
@@ -98,7 +98,7 @@ def _draw_lines(console: Console, lines: Sequence[apps.Line]) -> RenderableType:
     return table
 
 
-def _draw_mark(console: Console, line: apps.Line) -> RenderableType:
+def _draw_mark(console: Console, line: apps.ProgressLine) -> RenderableType:
     from rich.spinner import Spinner
     from rich.text import Text
 
@@ -112,7 +112,7 @@ def _draw_mark(console: Console, line: apps.Line) -> RenderableType:
     return Text("+" if is_ascii else "✓", "green")
 
 
-def _draw_state(console: Console, line: apps.Line) -> RenderableType:
+def _draw_state(console: Console, line: apps.ProgressLine) -> RenderableType:
     """Return what a workload does. The bytes of a pull come before its image, as the end may be cut off."""
     from rich.progress_bar import ProgressBar
     from rich.text import Text

@@ -15,7 +15,7 @@ from ...models.calls import CallMethods
 from ._journal import Journal
 from ._long_poll import LongPoll
 from ._reconciler import Reconciler
-from ._reports import Reports, logger
+from ._reports import ResultReporter, logger
 from ._types import Callbacks, Changes, Round, Workload, reservation_of, revision_of
 
 _MAX_BACKOFF = 60.0  # seconds
@@ -71,7 +71,7 @@ class NodeAgent:
             deploy, delete, check, replace, describe, change, refresh, verify, prepare, self._before_changes
         )
         self._journal = Journal(journal, self._node_id)
-        self._reports = Reports(client, key, self._node_id, self._journal, clock)
+        self._reports = ResultReporter(client, key, self._node_id, self._journal, clock)
         self._reconciler = Reconciler(self._callbacks, self._reports)
         self._long_poll = LongPoll(news)
         self._full_poll = -math.inf  # when it last polled from cursor 0

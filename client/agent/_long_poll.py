@@ -18,7 +18,7 @@ _MIN_INTERVAL = 0.05  # seconds between two rounds, to batch wake-ups
 
 
 class LongPoll:
-    """The waits of one agent. Setting the event ``news`` ends a wait early."""
+    """Lets a node agent wait at the server for new work. Setting the event ``news`` ends a wait early."""
 
     def __init__(self, news: threading.Event | None) -> None:
         self._has_news = news is not None

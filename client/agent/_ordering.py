@@ -20,7 +20,7 @@ from ._content import (
 from ._journal import JournalEntry
 from ._preparing import has_new_version
 from ._reports import read_reported_phase
-from ._types import InProgress, Phase, Workload, revision_of
+from ._types import InProgress, Workload, WorkloadPhase, revision_of
 from ._workload import TrackedWorkload
 
 _COMPLETED = "service_completed_successfully"
@@ -125,7 +125,9 @@ def _wait_for_suspensions(workload: Workload, siblings: Iterable[TrackedWorkload
     for other in siblings:
         entry = other.entry
         content = other.latest["content"]
-        is_stopping = entry.is_suspended and entry.has_run and other.phase in (Phase.SWITCHING, Phase.RESTORING)
+        is_stopping = (
+            entry.is_suspended and entry.has_run and other.phase in (WorkloadPhase.SWITCHING, WorkloadPhase.RESTORING)
+        )
         if is_stopping and not entry.reverted and name_of(workload.content) in needs_of(content):
             raise InProgress(f"waiting for {name_of(content) or other.gwid} to stop")
 
@@ -165,13 +167,13 @@ def _wait_for_dependencies(
         is_late = read_reported_phase(entry) == "late"  # it runs on, and may be migrating
         if entry.step or (has_run and (is_late or not other.is_settled)):
             raise InProgress(f"waiting for {name}")
-        has_given_up = entry.reverted or other.phase is not Phase.RUNNING or is_stopped(other.latest["content"])
+        has_given_up = entry.reverted or other.phase is not WorkloadPhase.RUNNING or is_stopped(other.latest["content"])
         if has_given_up and name in optional_needs_of(workload.content):
             continue
         is_together = entry.asked == revision_of(workload.content) and needs[name] == "service_healthy"
         if entry.reverted and (is_job or is_together):
             raise RuntimeError(f"it depends on {name}, whose new version failed")
-        if has_run and other.phase is not Phase.RUNNING:
+        if has_run and other.phase is not WorkloadPhase.RUNNING:
             raise RuntimeError(f"it depends on {name}, which does not run")
         if has_run and is_job and not _read_data(entry).get("done"):
             if is_stopped(other.latest["content"]):

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from ._content import asks_for_restore, is_backup, is_stopped, name_of, needs_upload, only_stops_or_starts
 from ._journal import Cancellation
-from ._types import Changes, InProgress, Phase, error_message, one_line, revision_of
+from ._types import Changes, InProgress, WorkloadPhase, error_message, one_line, revision_of
 from ._workload import TrackedWorkload
 
 
@@ -53,7 +53,7 @@ def has_new_version(tracked: TrackedWorkload) -> bool:
     entry = tracked.entry
     if entry.state == "deleted" or entry.is_suspended or entry.cancellation or not entry.is_verified:
         return False
-    is_added = entry.is_unprepared or (tracked.phase is Phase.NEW and entry.asked > 0)
+    is_added = entry.is_unprepared or (tracked.phase is WorkloadPhase.NEW and entry.asked > 0)
     return (entry.wanted is not None or is_added) and str(tracked.workload.type) == "container"
 
 

@@ -10,7 +10,7 @@ from ._content import is_backup
 from ._journal import JournalEntry
 from ._ordering import hold_back, in_processing_order, list_jobs_on_files
 from ._preparing import has_not_begun, prepare_together
-from ._reports import Reports, logger
+from ._reports import ResultReporter, logger
 from ._types import Callbacks, InProgress, Workload, error_message, reservation_of, revision_of, workload_from
 from ._workload import TrackedWorkload
 
@@ -19,9 +19,9 @@ _SPARED = "it stays until the node has all images of the revision that removes i
 
 
 class Reconciler:
-    """The workloads that a node has, or has been asked for."""
+    """Brings the workloads that a node has in line with those that the server asks for."""
 
-    def __init__(self, callbacks: Callbacks, reports: Reports) -> None:
+    def __init__(self, callbacks: Callbacks, reports: ResultReporter) -> None:
         self._callbacks = callbacks
         self._reports = reports
         self._journal = reports.journal
@@ -259,7 +259,7 @@ class Reconciler:
             return True
         return False
 
-    def _gate(self, workload: Workload, has_run: bool) -> None:  # noqa: FBT001 - see `Gate`
+    def _gate(self, workload: Workload, has_run: bool) -> None:  # noqa: FBT001 - see `VolumeAdmission`
         """Hold a new version back until the other containers of its reservation let it start, or stop."""
         reservation_id = reservation_of(workload.workload_id)
         others = [each for each in self._tracked.values() if each.gwid != workload.workload_id]

@@ -49,7 +49,7 @@ class StartFailed(RuntimeError):
     """Raised by `change` for a failed version that has nothing to go back to. It is retried, as a new workload is."""
 
 
-class Phase(Enum):
+class WorkloadPhase(Enum):
     """The in-memory state of a workload. The steps of a revision are in its `JournalEntry`, to survive the agent."""
 
     NEW = auto()  # the first attempt of its version has no outcome yet

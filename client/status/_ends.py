@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from ...rules.lifecycle._expiring import compute_data_deadline, ends_gateway_first
 from ...rules.lifecycle._states import next_deadline, next_stop
-from ...rules.reservation._case import Case
+from ...rules.reservation._state import ReservationState
 from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 
 
@@ -19,7 +19,7 @@ class EndKind(Enum):
     SUSPENDED = auto()  # all of it, so that no extension starts it again
 
 
-class End(NamedTuple):
+class AppEnd(NamedTuple):
     """The end of an app, with its Unix times."""
 
     kind: EndKind
@@ -29,7 +29,7 @@ class End(NamedTuple):
     expired: list[int]  # the farmers whose part an extension would start again
 
 
-def decide_end(case: Case) -> End:
+def decide_end(case: ReservationState) -> AppEnd:
     """Return how and when a deployed app ends, unless it is extended or resumed."""
     expired = list_expired_farmers(case)
     if is_wholly_suspended(case):
@@ -41,4 +41,4 @@ def decide_end(case: Case) -> End:
     else:
         kind = EndKind.AHEAD
     deleted = next_deadline(case) if kind is EndKind.GATEWAY else compute_data_deadline(case)
-    return End(kind, case.ends, next_stop(case), deleted, expired)
+    return AppEnd(kind, case.ends, next_stop(case), deleted, expired)

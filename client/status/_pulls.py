@@ -10,7 +10,7 @@ _MESSAGE = re.compile(r"pulling the image (\S+): ([0-9]{1,9}\.[0-9]) of ([0-9]{1
 _MAX_NAME_LENGTH = 150  # servers cut a message after 200 characters
 
 
-class Pull(NamedTuple):
+class PullProgress(NamedTuple):
     """How much of an image a node has downloaded, in MiB."""
 
     image: str
@@ -18,7 +18,7 @@ class Pull(NamedTuple):
     total: float
 
 
-def describe_pull(pull: Pull) -> str:
+def describe_pull(pull: PullProgress) -> str:
     """Return a message such as ``pulling the image nginx:1.27: 12.0 of 68.5 MiB``."""
     image = pull.image
     if len(image) > _MAX_NAME_LENGTH:
@@ -26,10 +26,10 @@ def describe_pull(pull: Pull) -> str:
     return f"pulling the image {image}: {pull.done:.1f} of {pull.total:.1f} MiB"
 
 
-def parse_pull(message: str) -> Pull | None:
+def parse_pull(message: str) -> PullProgress | None:
     """Return the pull in a message of `describe_pull`; None for any other message."""
     found = _MESSAGE.fullmatch(message)
     if found is None:
         return None
-    pull = Pull(found[1], float(found[2]), float(found[3]))
+    pull = PullProgress(found[1], float(found[2]), float(found[3]))
     return pull if pull.total and pull.done <= pull.total else None

@@ -22,7 +22,7 @@ _MAX_SHARES = 8  # in a sentence
 _MAX_PATH_LENGTH = 200
 
 
-class WayBack(msgspec.Struct, frozen=True, omit_defaults=True):
+class PreUpdateSnapshot(msgspec.Struct, frozen=True, omit_defaults=True):
     """The snapshot from before the update of a service. It is the field ``backup`` of that service's result."""
 
     snapshot_id: Annotated[str, msgspec.Meta(pattern=r"\A[0-9a-f]{64}\Z")]
@@ -34,14 +34,14 @@ class WayBack(msgspec.Struct, frozen=True, omit_defaults=True):
 class UpdateReport(msgspec.Struct, omit_defaults=True):
     """What the ``data_json`` of a service's result says of an update that has not succeeded."""
 
-    backup: WayBack | None = None
+    backup: PreUpdateSnapshot | None = None
     is_on_trial: bool = msgspec.field(default=False, name=ON_TRIAL)
     is_unsaved: bool = False  # whether it has run without a snapshot of its own
     needs_snapshot: int = 0  # the revision that has not begun, as it has got no snapshot
 
 
-class Advice(NamedTuple):
-    """What a customer reads of an update. It has nothing that a service has printed."""
+class UpdateAdvice(NamedTuple):
+    """What a customer reads of an update that has failed or is late. It has nothing that a service has printed."""
 
     sentences: list[str]
     commands: dict[str, str]  # without the name of the program, each with its purpose
@@ -77,7 +77,7 @@ def describe_kept_shares(shares: Sequence[str]) -> str:
 
 def advise_on_updates(
     app_name: str, statuses: Iterable[WorkloadStatus | StatusWorkload], results: Sequence[Result]
-) -> Advice:
+) -> UpdateAdvice:
     """Return the advice for the services that are late, and for those whose failed update has a way back."""
     sentences = []
     commands = {}
@@ -97,7 +97,7 @@ def advise_on_updates(
         if update.backup:
             purpose = f"To get the earlier version back with its data of {moment(update.backup.time)}"
             commands[f"restore {app} --at {update.backup.snapshot_id[:8]}"] = purpose
-    return Advice(list(dict.fromkeys(sentences)), commands)
+    return UpdateAdvice(list(dict.fromkeys(sentences)), commands)
 
 
 def _describe_gaps(update: UpdateReport) -> Iterator[str]:

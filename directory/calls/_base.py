@@ -10,10 +10,10 @@ from itertools import islice
 from typing import cast
 
 from ...bcdb import Change, Filter, Reader
-from ...engine import Access, CallActor, Caller, Documents, Role, takes_part
+from ...engine import Access, CallActor, Caller, ReservationCodec, Role, takes_part
 from ...errors import Conflict, PermissionDenied
 from ...models.documents import NodeEntry
-from ...rules import OPEN, Case, Purpose, Settings, quorum
+from ...rules import OPEN, Purpose, ReservationState, Settings, quorum
 from .._directory import Directory
 from .._phonebook import Phonebook
 
@@ -103,7 +103,7 @@ def reservations_of_node(reader: Reader, node_id: str) -> Iterator[int]:
     return reader.find_ids(Filter(node_id=node_id, states=OPEN))
 
 
-def reservations_of_user(reader: Reader, documents: Documents, tid: int, *, after: int = 0) -> Iterator[int]:
+def reservations_of_user(reader: Reader, documents: ReservationCodec, tid: int, *, after: int = 0) -> Iterator[int]:
     """Yield the open reservations with ids above ``after`` that have a user as customer or farmer, or her signature.
 
     It reads all open reservations, as there is no index of signers.
@@ -114,7 +114,7 @@ def reservations_of_user(reader: Reader, documents: Documents, tid: int, *, afte
             yield record.id
 
 
-def _is_bound_to(case: Case, tid: int) -> bool:
+def _is_bound_to(case: ReservationState, tid: int) -> bool:
     """Return whether a user is a farmer of a reservation, or has signed it. Anybody can name her as a signer."""
     if not takes_part(case, tid):
         return False

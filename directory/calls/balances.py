@@ -10,7 +10,7 @@ from ...common.words import count, date
 from ...engine import Access, Role, check_numbers, expire_due
 from ...engine.balances._book import (
     Balance,
-    Receipt,
+    BookedDeposit,
     book_receipt,
     find_receipt,
     iter_balances,
@@ -19,7 +19,7 @@ from ...engine.balances._book import (
 )
 from ...engine.balances._references import reference_of_customer
 from ...engine.transactions._accepting import spend_deposit
-from ...engine.transactions._changes import Cause
+from ...engine.transactions._changes import ChangeCause
 from ...engine.transactions._reading import Page, reading
 from ...errors import Conflict, InputError, NotFound, PermissionDenied
 from ...rules.money._deposits import Deposit, deposit_bytes, read_deposit, scale_amount
@@ -77,7 +77,7 @@ class SignDeposit(_BalanceCall):
             message = f"threebot {deposit.customer_tid} has another reference, so this is for another user or grid"
             raise Conflict(message, path="reference")
         expire_due(context)
-        cause = Cause(self._call.name, str(deposit.farmer_tid), context.clock(), context.deadline_time())
+        cause = ChangeCause(self._call.name, str(deposit.farmer_tid), context.clock(), context.deadline_time())
         may_read = self._may_read(deposit.key)
         limits = self._limits
 
@@ -88,7 +88,7 @@ class SignDeposit(_BalanceCall):
                 self._check_farm(transaction, deposit, amount)
                 if limits:
                     _count_deposit(transaction, deposit.farmer_tid, cause.now, limits.maximum_daily_deposits)
-                book_receipt(transaction, Receipt(json, signature.lower(), cause.now, amount))
+                book_receipt(transaction, BookedDeposit(json, signature.lower(), cause.now, amount))
             if is_new and amount > 0:
                 started = spend_deposit(context, transaction, deposit.farmer_tid, deposit.customer_tid, cause)
             balance = read_balance(transaction, deposit.key)

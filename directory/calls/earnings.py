@@ -8,7 +8,7 @@ from functools import cache
 import msgspec
 
 from ...engine import Page, check_numbers
-from ...engine.balances._book import DEPOSIT_MONTHS, Receipt, iter_balances, list_receipts
+from ...engine.balances._book import DEPOSIT_MONTHS, BookedDeposit, iter_balances, list_receipts
 from ...engine.indexes._ledger import ALL_TIME, FarmLedger
 from ...engine.transactions._reading import reading_ledger
 from ...rules import Payment, get_booking_time, list_booked_payments
@@ -62,7 +62,7 @@ class FarmsEarnings(EntryCall):
         reply = {"months": months, "payments": payments, "deposits": deposits, "held": held}
         return self._output.convert(reply, parsed=True)
 
-    def _format_deposit(self, receipt: Receipt) -> dict[str, object]:
+    def _format_deposit(self, receipt: BookedDeposit) -> dict[str, object]:
         deposit = receipt.deposit
         return {
             **dict.fromkeys(("reservation_id", "number", "revision", "begins", "ends"), 0),
@@ -99,7 +99,7 @@ class FarmsEarnings(EntryCall):
         return rows
 
 
-def _list_deposits(ledger: FarmLedger, period: range) -> list[Receipt]:
+def _list_deposits(ledger: FarmLedger, period: range) -> list[BookedDeposit]:
     receipts = [receipt for receipt in list_receipts(ledger.reader, "farm", ledger.farm_id) if receipt.epoch in period]
     return [receipt for receipt in receipts if ledger.includes(ledger.farm_id, receipt.deposit.farmer_tid)]
 

@@ -14,7 +14,7 @@ from ...engine.transactions._reporting import stored_line
 from ...errors import InputError
 from ...models.documents import NodeEntry, PublicInterface
 from ...rules import AVAILABLE, Availability, with_fields
-from ...rules.reservation._terms import Pause
+from ...rules.reservation._terms import NodePause
 from .._allowance import UNCLAIMED, move_unclaimed
 from .._checks import node_key_problems, refuse, value_problems
 from .._entries import AVAILABILITY, FARMS_LEFT, change_availability, without_unset_values
@@ -248,7 +248,7 @@ class NodesPause(EntryCall):
             return node, AVAILABILITY.get(transaction, node_id)
 
         node, offer = self._context.store.write(change)
-        pause = Pause(offer.reason, offer.retires) if offer.reason else None
+        pause = NodePause(offer.reason, offer.retires) if offer.reason else None
         announce_pause(self._context, node_id, pause, str(self._caller.tid or self._caller))
         accept_waiting(self._context, [node_id])
         return node

@@ -31,6 +31,8 @@ public_key = (S)   # her own key; empty until she has one"""
 
 
 class _Invitation(msgspec.Struct, frozen=True):
+    """A stored invitation of a user."""
+
     until: int
     placeholder: str
 

@@ -15,9 +15,9 @@ from ...errors import InputError, NotFound, PermissionDenied
 from ...models import replies
 from ...models.documents import Amount, Interface, NodeEntry, Proof
 from ...rules import Availability, with_fields
-from ...rules.reservation._terms import Pause
+from ...rules.reservation._terms import NodePause
 from ...rules.status._node_warnings import note_boot_id
-from ...rules.status._pools import Pool
+from ...rules.status._pools import PoolUsage
 from .._allowance import MAX_WAITING_PROOF_BYTES, check_waiting_size, is_waiting
 from .._checks import (
     errors_by_argument,
@@ -304,7 +304,7 @@ class NodesOffer(_NodeCall):
             owner_id = 0
         offer |= {"owner_id": owner_id, "shares": tuple(shares or ()) if owner_id else ()}
         offer["unwritable"] = _list_causes(unwritable or {}) if owner_id else ()
-        offer["pool"] = msgspec.convert(pool, Pool, from_attributes=True) if pool and pool.disk else None
+        offer["pool"] = msgspec.convert(pool, PoolUsage, from_attributes=True) if pool and pool.disk else None
 
         def change(transaction: Transaction) -> NodeEntry:
             node = self._directory.nodes.edit(transaction, node_id, updated=self._context.clock())
@@ -324,7 +324,7 @@ class NodesOffer(_NodeCall):
     def _announce_clone(self, node_id: str) -> None:
         offer = self._read_offer(node_id)
         if offer.is_cloned:
-            announce_pause(self._context, node_id, Pause(offer.reason, offer.retires), "server")
+            announce_pause(self._context, node_id, NodePause(offer.reason, offer.retires), "server")
 
     def _read_offer(self, node_id: str) -> Availability:
         with self._context.store.read() as reader:

@@ -28,6 +28,8 @@ _ANOTHER = "get a new one from the dashboard, under Offer a machine"
 
 
 class _Token(msgspec.Struct, frozen=True):
+    """A stored token with which a node joins a farm."""
+
     farm_id: int
     farmer_tid: int  # when it was made
     until: int

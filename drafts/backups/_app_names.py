@@ -11,7 +11,7 @@ from .._identity import rank_namesake
 
 @dataclass(frozen=True)
 class AppName:
-    """A text that is known to be a name, such as that of a folder."""
+    """The name of an app that is never read as an id, such as that of a folder."""
 
     name: str
 

@@ -8,10 +8,10 @@ from ...errors import InputError
 from ...models.manager import Manager
 from ..inputs._backup_syntax import BackupSettings
 from ..revisions._base import Customer, read_present
-from ._container import Backups, read_repository
+from ._container import BackupConfig, read_repository
 from ._repository import (
     PASSWORD,
-    Destination,
+    BackupDestination,
     Repository,
     derive_credentials,
     is_url,
@@ -21,7 +21,7 @@ from ._repository import (
 from ._store import BackupStore, find_store, find_store_of
 
 
-class Admission(NamedTuple):
+class PendingRepositoryLogin(NamedTuple):
     """A repository whose login its store has to get, before the app's order or revision is signed."""
 
     store: BackupStore
@@ -30,7 +30,7 @@ class Admission(NamedTuple):
 
 @dataclass(frozen=True)
 class BackupChoice:
-    """What a customer asks for, with what her computer adds."""
+    """The backups that a customer asks for, with the logins that the customer's computer adds."""
 
     settings: BackupSettings = field(default_factory=BackupSettings)
     variables: Mapping[str, str] = field(default_factory=dict, repr=False)  # they can have a login
@@ -38,20 +38,22 @@ class BackupChoice:
 
     def resolve(
         self, manager: Manager, customer: Customer, app: str, reservation_id: int = 0
-    ) -> tuple[Backups | None, Admission | None]:
+    ) -> tuple[BackupConfig | None, PendingRepositoryLogin | None]:
         """Return the backups of an app, or None to turn them off. A new app has no ``reservation_id``."""
         settings = self.settings
         if settings.is_off:
             return None, None
         if settings == BackupSettings():
-            return Backups(), None
+            return BackupConfig(), None
         container = None
         copies = {}
         if reservation_id:
             version = read_present(manager, reservation_id, customer).newest
             container = version.backup
             copies = version.kept
-        backups = Backups(None, settings.every, settings.max_pause, settings.image, settings.keep_days, settings.memory)
+        backups = BackupConfig(
+            None, settings.every, settings.max_pause, settings.image, settings.keep_days, settings.memory
+        )
         if not settings.to:
             if container is None:
                 raise InputError("is needed for the other settings of backups: name a store or a URL", path="--backup")
@@ -68,7 +70,7 @@ class BackupChoice:
 
     def resolve_for_copy(
         self, manager: Manager, customer: Customer, app: str, source: Repository
-    ) -> tuple[Backups, Admission | None]:
+    ) -> tuple[BackupConfig, PendingRepositoryLogin | None]:
         """Return the backups of an app that is restored from a repository. By default, its own is beside that."""
         if self.settings.is_off:
             raise InputError("cannot be none, as the backup container restores; turn them off later", path="--backup")
@@ -79,9 +81,9 @@ class BackupChoice:
         elif destination.is_store and store is None:
             raise InputError(f"is needed, as you have no store at {destination.url} on this grid", path="--backup")
         repository, admission = _open_repository(customer, app, destination, store)
-        return Backups(repository), admission
+        return BackupConfig(repository), admission
 
-    def _find_destination(self, manager: Manager, customer: Customer) -> tuple[Destination, BackupStore | None]:
+    def _find_destination(self, manager: Manager, customer: Customer) -> tuple[BackupDestination, BackupStore | None]:
         """Return the place that the settings name, with its reservation if it is a store."""
         if not is_url(self.settings.to):
             store = find_store(manager, customer.tid, self.settings.to)
@@ -93,18 +95,18 @@ class BackupChoice:
 
 
 def _open_repository(
-    customer: Customer, app: str, destination: Destination, store: BackupStore | None
-) -> tuple[Repository, Admission | None]:
+    customer: Customer, app: str, destination: BackupDestination, store: BackupStore | None
+) -> tuple[Repository, PendingRepositoryLogin | None]:
     """Return a new repository for an app. Its node creates it."""
     name = name_repository(app)
     repository = destination.make_repository(name, derive_credentials(customer.key, name))
     if store is None:
         return repository, None
     store.check_running()
-    return repository, Admission(store, repository)
+    return repository, PendingRepositoryLogin(store, repository)
 
 
-def _renew_login(old: Repository, destination: Destination) -> Repository:
+def _renew_login(old: Repository, destination: BackupDestination) -> Repository:
     """Return a repository with the login and the certificate that this computer has. What it lacks stays."""
     variables = old.variables
     if destination.login:

@@ -39,7 +39,7 @@ Seal = Callable[[str], str]
 
 
 @dataclass(frozen=True)
-class Backups:
+class BackupConfig:
     """How an app is backed up. What is None, 0 or empty stays as it is, or gets its default."""
 
     repository: Repository | None = None

@@ -21,7 +21,7 @@ from ...rules import (
 )
 from ...rules.hosting._uploads import CODE_VOLUME
 from ...rules.reservation._backups import KEPT_FEATURE
-from ...rules.reservation._saved_folders import Transfer, add_kept, list_transfers, match_services, read_layouts
+from ...rules.reservation._saved_folders import FolderTransfer, add_kept, list_transfers, match_services, read_layouts
 from ..images._checks import ImageSettings
 from ..inputs._sources import Sources
 from ..revisions._base import RevisionBase, Version
@@ -33,8 +33,8 @@ ADD_VOLUME = "you mount a volume there"
 _MIB_PER_GIB = 1024
 
 
-class Saved(NamedTuple):
-    """What a snapshot has."""
+class SnapshotContents(NamedTuple):
+    """The volumes and folders that a snapshot has."""
 
     version: Version | None  # None if the server no longer has it
     kept: KeptSizes
@@ -130,7 +130,9 @@ def _name_folders(folders: Mapping[str, Collection[str]]) -> str:
     return printable(", ".join(f"{service} in {' and '.join(paths)}" for service, paths in folders.items()))
 
 
-def review_restore(manager: Manager, present: RevisionBase, saved: Saved, *, rolls_back: bool = False) -> list[str]:
+def review_restore(
+    manager: Manager, present: RevisionBase, saved: SnapshotContents, *, rolls_back: bool = False
+) -> list[str]:
     """Return warnings about what only the app or only the snapshot has. Raise `Conflict` if a restore cannot work.
 
     If it ``rolls_back``, the services become as they were.
@@ -177,7 +179,7 @@ def _is_on_volume(layouts: Mapping[str, Mapping[str, str]], names: Mapping[str, 
     return layout.get(find_mountpoint(layout, path), path) != path
 
 
-def _compare_volumes(target: Version, source: Version, transfers: Collection[Transfer]) -> Iterator[str]:
+def _compare_volumes(target: Version, source: Version, transfers: Collection[FolderTransfer]) -> Iterator[str]:
     mounted = [name for name in list_volume_names(target) if name != CODE_VOLUME]
     saved = [name for name in list_volume_names(source) if name != CODE_VOLUME]
     if target.backup and saved and set(mounted).isdisjoint(saved) and not transfers:

@@ -6,9 +6,9 @@ import msgspec
 
 from ...errors import Conflict, InputError
 from ...models.manager import Manager
-from ...rules import Restore, read_resumed
+from ...rules import RestoreRequest, read_resumed
 from .._carrying import record_sharing
-from .._plan import Plan, Running, plan
+from .._plan import PlannedData, RunningReservation, plan
 from ..inputs._sources import Sources
 from ..inputs._types import RevisionFields
 from ..revisions._base import Customer, RevisionBase
@@ -20,7 +20,7 @@ from ..revisions._propose import Change, label_of, propose
 from ..sealing._kept import make_copies, open_copy
 from ._checks import list_code_folders, list_loose_folders
 from ._container import add_to_revision, carry_over
-from ._copy import Copy, find_missing_folders, renumber
+from ._copy import AppCopy, find_missing_folders, renumber
 from ._folders import read_reports
 from ._repository import Repository
 from ._revisions import retry_services, write_restore
@@ -93,7 +93,12 @@ def start_replaced(manager: Manager, old: RevisionBase, now: int) -> Change:
 
 
 def align_copy(
-    manager: Manager, new: RevisionBase, customer: Customer, copy: Copy, now: int, restore: Restore | None = None
+    manager: Manager,
+    new: RevisionBase,
+    customer: Customer,
+    copy: AppCopy,
+    now: int,
+    restore: RestoreRequest | None = None,
 ) -> Change:
     """Build the revision that applies to a copy the changes that were made to its original since the move began.
 
@@ -101,7 +106,7 @@ def align_copy(
     """
     names = {site.name for site in copy.sites}
     unpublished = [site.name for site in new.latest_sites() if site.name not in names]
-    made = plan(manager, copy.make_spec(), customer.tid, Sources(), now, Running(new, unpublished))
+    made = plan(manager, copy.make_spec(), customer.tid, Sources(), now, RunningReservation(new, unpublished))
     InputError.raise_if_any(made.problems)
     record_sharing(made, new)
     data = made.as_revision()
@@ -122,7 +127,7 @@ def align_copy(
     return propose(manager, new, data, removed, now)
 
 
-def _reuse_boxes(data: RevisionFields, made: Plan, new: RevisionBase, customer: Customer) -> None:
+def _reuse_boxes(data: RevisionFields, made: PlannedData, new: RevisionBase, customer: Customer) -> None:
     """Put back the boxes whose content is the same, so that their containers do not change."""
 
     def choose_box(box: str, earlier_box: str) -> str:
@@ -149,7 +154,7 @@ def preload(
     sizes: Sizes | None = None,
 ) -> Change:
     """Build the revision that restores a snapshot into a copy, which stays stopped."""
-    restore = Restore(snapshot, new.next, source.url, preload=True)
+    restore = RestoreRequest(snapshot, new.next, source.url, preload=True)
     data = _run_only(new, ())
     grow_volumes(data, new.current, sizes or {})
     retry_services(new, data)
@@ -170,7 +175,7 @@ def cut_over(
     starting = new.current.services.keys() - _find_copies(old, new, old.current.services.keys() - list_active(old))
     if find_missing_folders(old.current).missing_folders:
         starting = set()
-    restore = Restore(snapshot, new.next, source.url)
+    restore = RestoreRequest(snapshot, new.next, source.url)
     data = write_restore(manager, new, customer, _run_only(new, starting), restore, source)
     data["down"] = sorted(_find_copies(old, new, old.current.down))
     grow_volumes(data, new.current, sizes or {})

@@ -9,8 +9,8 @@ from ...client.status._labels import AppLabel
 from ...errors import Conflict, NotFound, PermissionDenied, Unavailable
 from ...models.manager import Manager
 from ...models.replies import Revision
-from ...rules import Manifest
-from ...rules.reservation._backups import EarlierText
+from ...rules import SnapshotManifest
+from ...rules.reservation._backups import EarlierRevisionText
 from ...signing import Key
 from ..revisions._base import Customer, Version, is_signed_by, read_digests
 from ..revisions._entries import ContainerEntry
@@ -24,7 +24,7 @@ _OLD_KEY = "if you have replaced your key since, add --old-key KEY"
 
 
 @dataclass(frozen=True)
-class Original:
+class OriginalApp:
     """An app as its customer signed it. Her signature is verified: a forged text could send her secrets anywhere."""
 
     version: Version
@@ -43,7 +43,7 @@ class Original:
         return text
 
 
-def read_original(manager: Manager, tid: int, keys: Sequence[Key], reservation_id: int, number: int) -> Original:
+def read_original(manager: Manager, tid: int, keys: Sequence[Key], reservation_id: int, number: int) -> OriginalApp:
     """Return a revision at the server. The current one stands in if it orders the same, as after a change of key."""
     (revision,) = manager.reservation_revisions(reservation_id=reservation_id, number=number).revisions
     (current,) = manager.reservation_revisions(reservation_id=reservation_id, current=True).revisions
@@ -52,7 +52,7 @@ def read_original(manager: Manager, tid: int, keys: Sequence[Key], reservation_i
     versions = [Version.read(manager, candidate.json, candidate.number) for candidate in signed]
     if not versions or versions[0].orders() != wanted.orders():
         raise PermissionDenied(f"revision {number} of reservation {reservation_id} lacks your signature; {_OLD_KEY}")
-    original = Original(versions[0], read_digests(revision), versions[0].kept | versions[-1].kept, keys)
+    original = OriginalApp(versions[0], read_digests(revision), versions[0].kept | versions[-1].kept, keys)
     if revision.outcome != "reverted":
         return original
     read = partial(read_original, manager, tid, keys, reservation_id)
@@ -63,10 +63,10 @@ def read_as_it_ran(manager: Manager, reservation_id: int, customer: Customer | N
     """Return a revision as the target of a restore in place. Like a rollback, that only warns of another signer."""
     targets = list[RollbackTarget]()
 
-    def read(number: int) -> Original:
+    def read(number: int) -> OriginalApp:
         target = read_target(manager, reservation_id, customer, number)
         targets.append(target)
-        return Original(target.version, target.images, target.kept, keys=())
+        return OriginalApp(target.version, target.images, target.kept, keys=())
 
     original = read(number)
     if targets[0].is_reverted:
@@ -75,8 +75,8 @@ def read_as_it_ran(manager: Manager, reservation_id: int, customer: Customer | N
 
 
 def _revert_failed(
-    manager: Manager, reservation_id: int, number: int, original: Original, read: Callable[[int], Original]
-) -> Original:
+    manager: Manager, reservation_id: int, number: int, original: OriginalApp, read: Callable[[int], OriginalApp]
+) -> OriginalApp:
     """Return a revision in which each service that was reverted has the version that last ran before it."""
     history = manager.reservation_revisions(reservation_id=reservation_id).revisions
     for service_id in original.version.services.keys() - original.images.keys():
@@ -86,13 +86,13 @@ def _revert_failed(
     return _drop_services(original, ())
 
 
-def _revert_service(original: Original, earlier: Original, service_id: int) -> Original:
+def _revert_service(original: OriginalApp, earlier: OriginalApp, service_id: int) -> OriginalApp:
     """Return an app with the earlier version of a service, which its node ran when the signed one had failed."""
     version = original.version
     service = earlier.version.services[service_id]
     deleted_volumes = {f"-{number}" for number in earlier.version.volumes.keys() - version.volumes.keys()}
     if any(mount["volume_id"] in deleted_volumes for mount in service.fields["volumes"]):
-        return original  # she has removed it with its data
+        return original  # the customer has removed it with its data
     earlier_sites = {site.name: site for site in earlier.version.sites if site.workload_id == service_id}
     sites = tuple(earlier_sites.get(site.name, site) for site in version.sites)
     version = _with_containers(replace(version, sites=sites), version.containers | {service_id: service})
@@ -100,7 +100,7 @@ def _revert_service(original: Original, earlier: Original, service_id: int) -> O
     return replace(original, version=version, images=images, kept=earlier.kept | original.kept)
 
 
-def _drop_services(original: Original, service_ids: Collection[int]) -> Original:
+def _drop_services(original: OriginalApp, service_ids: Collection[int]) -> OriginalApp:
     """Return an app without some services, and without the names and dependencies that lead to none."""
     version = original.version
     containers = {number: deepcopy(entry) for number, entry in version.containers.items() if number not in service_ids}
@@ -120,7 +120,7 @@ def _with_containers(version: Version, containers: Mapping[int, ContainerEntry])
     return replace(version, data=data, options=options)
 
 
-def read_manifest(manager: Manager, keys: Sequence[Key], manifest: Manifest) -> Original:
+def read_manifest(manager: Manager, keys: Sequence[Key], manifest: SnapshotManifest) -> OriginalApp:
     """Return the app that a snapshot describes, with each service as it ran."""
     original = _read_text(manager, keys, manifest, manifest)
     for text in manifest.earlier:
@@ -135,14 +135,16 @@ def read_manifest(manager: Manager, keys: Sequence[Key], manifest: Manifest) -> 
     return replace(original, is_from_here=known.revisions[0].json == manifest.json)
 
 
-def _read_text(manager: Manager, keys: Sequence[Key], manifest: Manifest, text: Manifest | EarlierText) -> Original:
+def _read_text(
+    manager: Manager, keys: Sequence[Key], manifest: SnapshotManifest, text: SnapshotManifest | EarlierRevisionText
+) -> OriginalApp:
     """Verify one of the texts in a manifest, and return the app that it orders."""
     fields = {"number": text.revision, "json": text.json, "signature": text.signature}
     revision: Revision = manager.registry.get("tfgrid.workloads.revision.1").convert(fields)
     if not _is_own(manifest.customer_tid, keys, manifest.reservation_id, revision):
         raise PermissionDenied(f"the app in this snapshot lacks your signature; {_OLD_KEY}")
     version = Version.read(manager, text.json, text.revision)
-    return Original(version, manifest.images, version.kept, keys)
+    return OriginalApp(version, manifest.images, version.kept, keys)
 
 
 def _is_own(tid: int, keys: Sequence[Key], reservation_id: int, revision: Revision) -> bool:

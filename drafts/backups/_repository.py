@@ -44,7 +44,7 @@ class Credentials(NamedTuple):
 
 @dataclass(frozen=True)
 class Repository:
-    """The repository of one reservation."""
+    """The restic repository with the backups of one reservation."""
 
     url: str
     variables: Mapping[str, str] = field(repr=False)  # restic's, with its password and its login
@@ -56,17 +56,17 @@ class Repository:
         return self.url.rpartition("/")[2]
 
     @property
-    def destination(self) -> Destination:
+    def destination(self) -> BackupDestination:
         """The store, the server or the bucket that has it."""
         is_store = self.variables.get(REST_USER) == self.name
         login = {}
         if not is_store:
             login = {name: text for name, text in self.variables.items() if name != PASSWORD}
-        return Destination(self.url.rpartition("/")[0], login, self.certificate, is_store)
+        return BackupDestination(self.url.rpartition("/")[0], login, self.certificate, is_store)
 
 
 @dataclass(frozen=True)
-class Destination:
+class BackupDestination:
     """A store, a REST server or an S3 bucket. It has a repository for each reservation."""
 
     url: str
@@ -93,7 +93,7 @@ def is_url(text: str) -> bool:
     return ":" in text or "/" in text
 
 
-def read_destination(text: str, variables: Mapping[str, str], certificate: bytes = b"") -> Destination:
+def read_destination(text: str, variables: Mapping[str, str], certificate: bytes = b"") -> BackupDestination:
     """Read a URL. Its login is in the URL, or in restic's ``variables``. Errors never quote it."""
     found = _URL.fullmatch(text.strip()) if len(text) <= _MAX_URL else None
     if found is None:
@@ -113,7 +113,7 @@ def read_destination(text: str, variables: Mapping[str, str], certificate: bytes
             further.append(SESSION_TOKEN)
         login |= {name: variables[name].strip() for name in further if variables.get(name, "").strip()}
     origin = f"{found['scheme'] or 'https://'}{found['host']}".lower()
-    return Destination(f"{kind}:{origin}{found['path']}", login, certificate)
+    return BackupDestination(f"{kind}:{origin}{found['path']}", login, certificate)
 
 
 def read_repository_url(text: str, key: Key, variables: Mapping[str, str], certificate: bytes) -> Repository:
@@ -125,7 +125,7 @@ def read_repository_url(text: str, key: Key, variables: Mapping[str, str], certi
     credentials = derive_credentials(key, name)
     if password := variables.get(PASSWORD):
         credentials = credentials._replace(password=password)
-    return Destination(url, whole.login, certificate, is_store=not whole.login).make_repository(name, credentials)
+    return BackupDestination(url, whole.login, certificate, is_store=not whole.login).make_repository(name, credentials)
 
 
 def name_repository(app: str) -> str:

@@ -13,16 +13,18 @@ import msgspec
 from ...errors import Conflict, Unavailable, printable
 from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
-from ...rules import GOOD_TAG, MANIFEST_PATH, Manifest
+from ...rules import GOOD_TAG, MANIFEST_PATH, SnapshotManifest
 from ...rules.reservation._backups import BEFORE_TAG, FAILED_TAG
 from ._repository import Repository
-from ._snapshots import Point
+from ._snapshots import RestorePoint
 
 _BACKUP_HOSTNAME = re.compile(r"backup(-[0-9]+)?|workload-[0-9]+-[0-9]+")
 _READ_TIMEOUT = 60  # seconds; by itself, restic tries for a quarter of an hour
 
 
 class _Summary(msgspec.Struct):
+    """The sizes of a snapshot, as restic prints them."""
+
     total_bytes_processed: int = 0
 
 
@@ -41,6 +43,8 @@ class _Listed(msgspec.Struct):
 
 
 class _Lock(msgspec.Struct):
+    """A lock of a repository, as restic prints it."""
+
     hostname: str = ""
 
 
@@ -50,7 +54,7 @@ class _Failure(msgspec.Struct):
     message: str
 
 
-def fetch_points(manager: Manager, repository: Repository, timeout: int = _READ_TIMEOUT) -> list[Point]:
+def fetch_points(manager: Manager, repository: Repository, timeout: int = _READ_TIMEOUT) -> list[RestorePoint]:
     """Return the good snapshots of a repository, the oldest first."""
     model = manager.registry.get("tfgrid.workloads.status.snapshot.1")
     points = []
@@ -59,15 +63,15 @@ def fetch_points(manager: Manager, repository: Repository, timeout: int = _READ_
         fields = {"snapshot_id": listed.id, "time": int(listed.time.timestamp()), "size": size}
         fields |= {"before": listed.read_revision(BEFORE_TAG), "failed_update": listed.read_revision(FAILED_TAG)}
         snapshot: StatusSnapshot = model.convert(fields)
-        points.append(Point(snapshot, repository.url, 0))
+        points.append(RestorePoint(snapshot, repository.url, 0))
     return points
 
 
-def fetch_manifest(repository: Repository, snapshot_id: str) -> Manifest:
+def fetch_manifest(repository: Repository, snapshot_id: str) -> SnapshotManifest:
     """Return what a snapshot says of its app."""
     content = _run(repository, "dump", "--no-lock", snapshot_id, MANIFEST_PATH)
     try:
-        return msgspec.json.decode(content, type=Manifest)
+        return msgspec.json.decode(content, type=SnapshotManifest)
     except ValueError as error:
         raise Unavailable(f"snapshot {snapshot_id[:8]} does not describe an app: {error}") from error
 

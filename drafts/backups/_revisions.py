@@ -10,7 +10,7 @@ import msgspec
 from ...errors import UP, Conflict, InputError, Message, NotFound
 from ...models.manager import Manager
 from ...models.replies import StatusSnapshot
-from ...rules import SOURCE_PREFIX, Restore, parse_gwid, with_fields
+from ...rules import SOURCE_PREFIX, RestoreRequest, parse_gwid, with_fields
 from ...rules.status._workloads import refine_status
 from ...signing import Key
 from ..fields import MountFields
@@ -22,8 +22,8 @@ from ..revisions._propose import DELETE_DATA, Change, json_of, propose
 from ..revisions._rollback import add_rollback_data_plan, has_changed_since, roll_back_data
 from ..sealing._kept import iter_boxes, make_copies, open_copy
 from ._checks import review_backups
-from ._container import Backups, add_to_revision, carry_over, write_login
-from ._folders import ADD_VOLUME, Saved, list_used_folders, require_kept_feature, review_restore
+from ._container import BackupConfig, add_to_revision, carry_over, write_login
+from ._folders import ADD_VOLUME, SnapshotContents, list_used_folders, require_kept_feature, review_restore
 from ._originals import read_as_it_ran
 from ._repository import Repository
 from ._sizes import grow_volumes
@@ -62,7 +62,7 @@ def write_backups(
     present: RevisionBase,
     customer: Customer | None,
     data: RevisionFields,
-    backups: Backups | None,
+    backups: BackupConfig | None,
     now: int,
 ) -> RevisionFields:
     """Return the data of a revision with its backups. None turns them off."""
@@ -98,7 +98,7 @@ def write_restore(
     present: RevisionBase,
     customer: Customer | None,
     data: RevisionFields,
-    restore: Restore,
+    restore: RestoreRequest,
     source: Repository | None,
 ) -> RevisionFields:
     """Return the data of a revision with a restore. ``source`` opens its repository, if that is another one."""
@@ -146,7 +146,7 @@ def add_review(manager: Manager, change: Change) -> Change:
 
 
 def set_backups(
-    manager: Manager, present: RevisionBase, backups: Backups | None, now: int, customer: Customer | None = None
+    manager: Manager, present: RevisionBase, backups: BackupConfig | None, now: int, customer: Customer | None = None
 ) -> Change:
     """Build the revision that turns backups on or changes them; None turns them off. The server has no ``customer``."""
     data = write_backups(manager, present, customer, copy_current(present), backups, now)
@@ -177,7 +177,9 @@ def restore_in_place(
     if status.backup.preloading:
         message = f"reservation {present.id} waits for the end of a move"
         raise Conflict(message, next_step=f"move {status.replaces} --node NODE")
-    restore = Restore(snapshot.snapshot_id, present.next, source.url if source else "", discard_present=discard_present)
+    restore = RestoreRequest(
+        snapshot.snapshot_id, present.next, source.url if source else "", discard_present=discard_present
+    )
     newest = present.newest.restore
     if newest and newest != present.current.restore and with_fields(newest, number=restore.number) == restore:
         return Change(present)
@@ -190,7 +192,7 @@ def restore_in_place(
     else:
         _retry_crashed_services(present, data)
     version = other_app or (None if is_foreign else _find_version(manager, present, snapshot.revision))
-    saved = Saved(version, snapshot.kept, is_same_app=other_app is None)
+    saved = SnapshotContents(version, snapshot.kept, is_same_app=other_app is None)
     remarks += review_restore(manager, present, saved, rolls_back=rolls_back)
     grow_volumes(data, present.current, snapshot.sizes)
     with _advising_data_only(present, snapshot):

@@ -17,7 +17,7 @@ from ._lineage import list_ended_namesakes, list_line
 from ._store import list_stores
 
 
-class Point(NamedTuple):
+class RestorePoint(NamedTuple):
     """A snapshot that can be restored."""
 
     snapshot: StatusSnapshot
@@ -29,7 +29,7 @@ class Point(NamedTuple):
         return self.snapshot.failed_update
 
 
-def list_points(manager: Manager, app: ReservationWithStatus) -> list[Point]:
+def list_points(manager: Manager, app: ReservationWithStatus) -> list[RestorePoint]:
     """Return the snapshots of an app, after those of ended apps with its name. The last has the newest data."""
     tid = app.reservation.customer_tid
     line = list_line(manager, app)
@@ -38,15 +38,15 @@ def list_points(manager: Manager, app: ReservationWithStatus) -> list[Point]:
     )
 
 
-def list_left_points(manager: Manager, tid: int, name: str) -> list[Point]:
+def list_left_points(manager: Manager, tid: int, name: str) -> list[RestorePoint]:
     """Return the snapshots that a customer's ended apps with a name have left. The last has the newest data."""
     ended = list_ended_namesakes(manager, tid, name)
     return _list_points(manager, tid, ended) if ended else []
 
 
-def _list_points(manager: Manager, tid: int, members: Sequence[ReservationWithStatus]) -> list[Point]:
+def _list_points(manager: Manager, tid: int, members: Sequence[ReservationWithStatus]) -> list[RestorePoint]:
     line = [member for member in members if member.status.backup.snapshots]
-    dated = list[tuple[int, Point]]()
+    dated = list[tuple[int, RestorePoint]]()
     for index, member in enumerate(line):
         replacements = [successor.reservation.epoch for successor in line[index + 1 :]]
         dated += _date_points(manager, member, replacements)
@@ -57,17 +57,17 @@ def _list_points(manager: Manager, tid: int, members: Sequence[ReservationWithSt
     return points
 
 
-def list_own_points(app: ReservationWithStatus) -> list[Point]:
+def list_own_points(app: ReservationWithStatus) -> list[RestorePoint]:
     """Return the snapshots of one reservation in all its repositories, the oldest first."""
     backup = app.status.backup
     lists = [(earlier.repository, earlier.snapshots) for earlier in backup.earlier]
     lists.append((backup.repository, backup.snapshots))
-    return [Point(snapshot, url, app.reservation.id) for url, snapshots in lists for snapshot in snapshots]
+    return [RestorePoint(snapshot, url, app.reservation.id) for url, snapshots in lists for snapshot in snapshots]
 
 
 def _date_points(
     manager: Manager, member: ReservationWithStatus, replacements: Sequence[int]
-) -> Iterator[tuple[int, Point]]:
+) -> Iterator[tuple[int, RestorePoint]]:
     """Yield each snapshot of a reservation with the time of its data. ``replacements`` says when it got successors.
 
     A stopped app goes on taking snapshots of old data. So does one whose dead node returns, until it hears of its stop.
@@ -104,7 +104,7 @@ def _find_end_of_run(manager: Manager, reservation_id: int, revisions: Sequence[
     return 0
 
 
-def choose_point(points: Sequence[Point], at: str, now: int) -> Point:
+def choose_point(points: Sequence[RestorePoint], at: str, now: int) -> RestorePoint:
     """Return the snapshot whose id begins with ``at``, or the last one up to that time.
 
     By default, it is the latest whose data no failed update has touched.

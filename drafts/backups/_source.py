@@ -11,15 +11,15 @@ from ...common.words import moment, time_left
 from ...errors import Conflict, NotFound, PermissionDenied, Unavailable, as_warning
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus
-from ...rules import Manifest, Restore, with_fields
+from ...rules import RestoreRequest, SnapshotManifest, with_fields
 from ...signing import Key
 from ..revisions._endings import list_done
 from ._app_names import AppKey, find_app, identify_app
 from ._lineage import list_ancestors
-from ._originals import Original, find_repository, read_manifest, read_original
+from ._originals import OriginalApp, find_repository, read_manifest, read_original
 from ._repository import Repository
 from ._restic import fetch_manifest, fetch_points
-from ._snapshots import Point, choose_point, list_points
+from ._snapshots import RestorePoint, choose_point, list_points
 from ._store import find_store_of
 
 _OPTIONAL_TIMEOUT = 20  # seconds for a repository, if the restore can go on without its answer
@@ -32,10 +32,10 @@ class RestoreSource:
     manager: Manager
     tid: int
     keys: Sequence[Key] = field(repr=False)
-    point: Point
+    point: RestorePoint
     warnings: Sequence[str] = ()
     opened: Repository | None = None  # the repository of the snapshot, if it has answered
-    skipped: Point | None = None  # the latest snapshot, if the default has left it out for a failed update
+    skipped: RestorePoint | None = None  # the latest snapshot, if the default has left it out for a failed update
 
     @classmethod
     def from_repository(
@@ -88,7 +88,7 @@ class RestoreSource:
         source._add_sizes()
         if source.original.is_from_here:
             snapshot = with_fields(source.point.snapshot, revision=source._manifest.listed_revision)
-            source.point = Point(snapshot, url, owner)
+            source.point = RestorePoint(snapshot, url, owner)
         return source
 
     def _add_sizes(self) -> None:
@@ -102,7 +102,7 @@ class RestoreSource:
         return self.opened or find_repository(self.manager, self.keys, self.point.reservation_id, self.point.url)
 
     @cached_property
-    def original(self) -> Original:
+    def original(self) -> OriginalApp:
         """The app as it ran when the snapshot was taken."""
         snapshot, _, reservation_id = self.point
         if reservation_id and not self._follows_failed_deploy():
@@ -111,7 +111,7 @@ class RestoreSource:
         return read_manifest(self.manager, self.keys, self._manifest)
 
     @cached_property
-    def _manifest(self) -> Manifest:
+    def _manifest(self) -> SnapshotManifest:
         return fetch_manifest(self.repository, self.point.snapshot.snapshot_id)
 
     def list_done(self) -> set[int]:
@@ -130,9 +130,9 @@ class RestoreSource:
         return False
 
     @property
-    def first_restore(self) -> Restore:
+    def first_restore(self) -> RestoreRequest:
         """The option with which a new reservation gets the snapshot."""
-        return Restore(self.point.snapshot.snapshot_id, 1, self.point.url)
+        return RestoreRequest(self.point.snapshot.snapshot_id, 1, self.point.url)
 
     def refuse_to_skip(self) -> None:
         """Refuse a default that leaves later snapshots out. Only they may have what the app wrote since."""
@@ -150,12 +150,12 @@ class RestoreSource:
         return [line, *self.warnings]
 
 
-def _find_skipped(points: Sequence[Point], chosen: Point, at: str) -> Point | None:
+def _find_skipped(points: Sequence[RestorePoint], chosen: RestorePoint, at: str) -> RestorePoint | None:
     """Return the latest snapshot, if an earlier one is the default."""
     return None if at.strip() or chosen == points[-1] else points[-1]
 
 
-def _explain_choice(points: Sequence[Point], chosen: Point, at: str) -> list[str]:
+def _explain_choice(points: Sequence[RestorePoint], chosen: RestorePoint, at: str) -> list[str]:
     """Return why a snapshot is the default, although it is not the latest; or what is wrong with a named one."""
     if chosen.snapshot.failed_update:
         return [as_warning(f"it has what the update to revision {chosen.snapshot.failed_update} has left unfinished.")]
@@ -164,7 +164,7 @@ def _explain_choice(points: Sequence[Point], chosen: Point, at: str) -> list[str
     return ["Later snapshots have what its failed update has left; --at latest takes the last of them."]
 
 
-def _mention_namesake(points: Sequence[Point], chosen: Point, at: str, first_id: int) -> list[str]:
+def _mention_namesake(points: Sequence[RestorePoint], chosen: RestorePoint, at: str, first_id: int) -> list[str]:
     """Return a line about the snapshots of an ended app with the same name. ``first_id`` begins the present app."""
     earlier = [point for point in points if 0 < point.reservation_id < first_id]
     if chosen in earlier:
@@ -177,7 +177,7 @@ def _mention_namesake(points: Sequence[Point], chosen: Point, at: str, first_id:
 
 def _list_known_points(
     manager: Manager, app: ReservationWithStatus, ancestors: Sequence[int], *, is_by_id: bool
-) -> tuple[list[Point], list[str]]:
+) -> tuple[list[RestorePoint], list[str]]:
     """Return the snapshots that the server knows, and a warning if an id leaves out those with the newest data."""
     points = list_points(manager, app)
     if not (is_by_id and points):
@@ -189,7 +189,7 @@ def _list_known_points(
     return own, [as_warning(f"reservation {newest} has newer data of this app; --from {newest} takes that.")]
 
 
-def _find_latest_repository(app: ReservationWithStatus, points: Sequence[Point]) -> tuple[int, str]:
+def _find_latest_repository(app: ReservationWithStatus, points: Sequence[RestorePoint]) -> tuple[int, str]:
     """Return the reservation and the URL of the repository that gets the newest data."""
     backup = app.status.backup
     if points and (backup.last or backup.preloading):
@@ -207,7 +207,7 @@ def _refuse_ended_store(manager: Manager, tid: int, repository: Repository) -> N
         raise Conflict(f"{message}; {advice}", next_step="backup list")
 
 
-def _merge(known: Sequence[Point], url: str, fetched: Sequence[Point]) -> list[Point]:
+def _merge(known: Sequence[RestorePoint], url: str, fetched: Sequence[RestorePoint]) -> list[RestorePoint]:
     """Return the server's list, in which the snapshots of one repository are those that it really has."""
     fetched_ids = {point.snapshot.snapshot_id for point in fetched}
     known_ids = {point.snapshot.snapshot_id for point in known}

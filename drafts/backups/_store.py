@@ -22,7 +22,7 @@ from ..inputs._spec import Spec, WorkloadSpec
 from ..revisions._base import RevisionBase
 from ..revisions._edits import Edit, Edits, edit
 from ..revisions._propose import Change
-from ._repository import REST_PASSWORD, Destination, Repository, name_repository
+from ._repository import REST_PASSWORD, BackupDestination, Repository, name_repository
 
 STORE_IMAGE = "restic/rest-server:0.13.0"
 
@@ -33,7 +33,7 @@ _PORT = 8000
 
 
 class BackupStore(NamedTuple):
-    """A customer's live reservation that is a store."""
+    """A customer's reservation that runs a restic server, to which other apps send their backups."""
 
     reservation: Reservation  # with the data of its current revision
     status: Status
@@ -44,9 +44,9 @@ class BackupStore(NamedTuple):
         return self.status.name
 
     @property
-    def destination(self) -> Destination:
+    def destination(self) -> BackupDestination:
         """Its public address."""
-        return Destination(f"rest:{self.status.sites[0].url}", is_store=True)
+        return BackupDestination(f"rest:{self.status.sites[0].url}", is_store=True)
 
     @property
     def node_id(self) -> str:

@@ -43,7 +43,7 @@ Report = Callable[[str], None]
 """Takes a line of the output of a build or a push."""
 
 
-class Job(NamedTuple):
+class BuildJob(NamedTuple):
     """An image to build, and to push or to upload."""
 
     service: Service
@@ -67,7 +67,7 @@ class Job(NamedTuple):
         return f"{SCHEME}{name}@{digest}"
 
 
-class Built(NamedTuple):
+class BuiltImage(NamedTuple):
     """An image on this computer."""
 
     name: str
@@ -110,7 +110,7 @@ class Builder:
             return False
         return True
 
-    def build(self, job: Job, report: Report, *, pull: bool) -> Built:
+    def build(self, job: BuildJob, report: Report, *, pull: bool) -> BuiltImage:
         """Build an image from a copy of its files. ``pull`` asks for the newest base images."""
         with TemporaryDirectory(dir=self._find_readable_folder()) as files, TemporaryDirectory() as settings:
             snapshot = job.context.take_snapshot(Path(files), job.architecture)
@@ -130,7 +130,7 @@ class Builder:
         self._remove_old_images(job, name)
         config = image.get("Config") or {}
         volumes = [posixpath.normpath(f"/{path.lstrip('/')}") for path in config.get("Volumes") or ()]
-        return Built(name, config.get("WorkingDir") or "/", volumes, image["Architecture"])
+        return BuiltImage(name, config.get("WorkingDir") or "/", volumes, image["Architecture"])
 
     def _find_readable_folder(self) -> Path | None:
         """Return where the builder can read a copy of the files. A snap has its own /tmp, and no hidden folders."""
@@ -151,7 +151,7 @@ class Builder:
             return True
         return False
 
-    def _remove_old_images(self, job: Job, new_name: str) -> None:
+    def _remove_old_images(self, job: BuildJob, new_name: str) -> None:
         """Remove this computer's earlier builds of a service. A rollback uses those of the node or the registry."""
         needed = {new_name, job.running.removeprefix(SCHEME).partition("@")[0]}
         with suppress(Unavailable):  # a container uses one
@@ -160,7 +160,7 @@ class Builder:
             if old := [name for name in names[_KEPT_IMAGES:] if name not in needed]:
                 self._ask(self.program, "rmi", *old)
 
-    def _list_options(self, job: Job, *, pull: bool) -> list[str]:
+    def _list_options(self, job: BuildJob, *, pull: bool) -> list[str]:
         build = job.context.build
         options = [f"--build-arg={name}={value}" for name, value in build.args.items()]
         options += [*build.flags, *_name_platform(job.architecture)]
@@ -181,7 +181,7 @@ class Builder:
         return options
 
     @contextmanager
-    def open_image(self, built: Built) -> Iterator[Callable[[str], bool]]:
+    def open_image(self, built: BuiltImage) -> Iterator[Callable[[str], bool]]:
         """Yield a function that tells whether an image has files in a folder. Its container is never started."""
         options = ["--network=none", "--entrypoint=none"]
         if self._is_podman:
@@ -209,7 +209,7 @@ class Builder:
             return sum(member.size for member in archive) > 0
         return False
 
-    def push(self, job: Job, built: Built, report: Report) -> str:
+    def push(self, job: BuildJob, built: BuiltImage, report: Report) -> str:
         """Push an image, and return its address."""
         return job.choose_address(built.name, self._push(job, built.name, report))
 
@@ -247,7 +247,7 @@ class Builder:
             error.add_note("If space is short, set TMPDIR to a folder with room for the whole image.")
             raise error
 
-    def _push(self, job: Job, name: str, report: Report) -> str:
+    def _push(self, job: BuildJob, name: str, report: Report) -> str:
         """Push an image, and return the digest that it has at the registry."""
         if self._is_podman:
             with TemporaryDirectory() as folder:
@@ -259,7 +259,7 @@ class Builder:
             raise Unavailable(f"docker does not tell the digest of {name}; give --image {job.service.name}={name}")
         return found[1]
 
-    def _run(self, job: Job, report: Report, verb: str, *arguments: str, **variables: str) -> str:
+    def _run(self, job: BuildJob, report: Report, verb: str, *arguments: str, **variables: str) -> str:
         """Run a build or a push, report its output as it comes, and return it."""
         lines = list[str]()
         with subprocess.Popen(  # noqa: S603 - no shell

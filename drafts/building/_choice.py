@@ -26,7 +26,7 @@ from ..images._checks import ask_about
 from ..inputs._sources import Sources
 from ..placement._nodes import find_node
 from ..revisions._base import RevisionBase
-from ._builder import Builder, Job
+from ._builder import Builder, BuildJob
 from ._context import BuildContext
 from ._key_files import KeyDetector
 from ._names import SCHEME, find_repository, read_fingerprint
@@ -35,7 +35,7 @@ UPLOAD_FEATURES = frozenset({UPLOAD_FEATURE, "ssh"})
 """What a node needs to receive images."""
 
 
-class Host(NamedTuple):
+class BuildTarget(NamedTuple):
     """The node of an app, and the images that it runs."""
 
     node: FoundNode
@@ -50,7 +50,7 @@ class Host(NamedTuple):
         return is_uploaded(image) and read_image_digest(image) not in self.uploaded
 
 
-def find_host(manager: Manager, present: RevisionBase) -> Host:
+def find_host(manager: Manager, present: RevisionBase) -> BuildTarget:
     """Return where a reservation runs, and the images of its latest revision."""
     containers = present.latest("containers").values()
     services = {container.options.get("name", "").lower(): container for container in containers}
@@ -60,7 +60,7 @@ def find_host(manager: Manager, present: RevisionBase) -> Host:
     node_ids += [workload.node_id for workload in present.reply.status.workloads]
     report = find_code_report(present.reply.reservation.results) or CodeReport()
     node = find_node(manager, node_ids[0])
-    return Host(node, images, present.is_own, records, present.next, report.images)
+    return BuildTarget(node, images, present.is_own, records, present.next, report.images)
 
 
 def expects_uploads(project: Project) -> bool:
@@ -82,7 +82,7 @@ class BuildPlan:
     """
 
     def __init__(
-        self, project: Project, folder: Path, host: Host, sources: Sources, *, build: bool, pull: bool
+        self, project: Project, folder: Path, host: BuildTarget, sources: Sources, *, build: bool, pull: bool
     ) -> None:
         self._project = project
         self._folder = folder
@@ -90,7 +90,7 @@ class BuildPlan:
         self._sources = sources
         self._builds_all = build
         self._builds_unchanged = build or pull
-        self.jobs = list[Job]()
+        self.jobs = list[BuildJob]()
         self.images = dict[str, str]()
         self.remarks = list[str]()
         problems = list[Problem]()
@@ -173,7 +173,7 @@ class BuildPlan:
             raise InputError.of([_explain_refused_upload(service.name, build, node)])
         if read_fingerprint(running) and not record.omits_git:
             _require_choice_of_secrets(context, record)
-        job = Job(service, context, repository, node.architecture, fingerprint, running, is_signed)
+        job = BuildJob(service, context, repository, node.architecture, fingerprint, running, is_signed)
         self.jobs.append(job)
         self.remarks += map(str, _list_notes(context, self._project))
         return running if is_signed else f"{SCHEME}{job.name}"

@@ -8,14 +8,14 @@ from ...errors import InputError
 from ...rules.hosting._uploads import CODE_VOLUME, is_uploaded, read_image_digest
 from ..inputs._options import WrittenOptions
 from ..inputs._spec import LEAST_SIZE, Spec, WorkloadSpec
-from ._choice import Host
+from ._choice import BuildTarget
 from ._saved import SavedImage
 
 _MIN_SIZE = 2  # GiB
 _ROOM = 2.2  # for the running version and a wholly different one, and for the file system itself
 
 
-def count_image_bytes(images: Iterable[str], saved: Mapping[str, SavedImage], host: Host) -> int | None:
+def count_image_bytes(images: Iterable[str], saved: Mapping[str, SavedImage], host: BuildTarget) -> int | None:
     """Return the bytes that some addresses need in the volume; None if it has none of them."""
     uploaded = list(filter(is_uploaded, images))
     if not uploaded:

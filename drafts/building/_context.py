@@ -35,7 +35,7 @@ _FINDER_FILE = ".DS_Store"  # a Mac writes it into each folder that its user loo
 _MODE_BITS = 0o755  # the others depend on the umask of a clone
 
 
-class Snapshot(NamedTuple):
+class BuildSnapshot(NamedTuple):
     """A copy of the files of a build, which no edit reaches."""
 
     folder: Path
@@ -122,7 +122,7 @@ class BuildContext:
         files = {name: _describe(self.folder / name) for name in self._list_files({GIT})}
         return self._digest(architecture, [self.dockerfile, *self._settings], files)
 
-    def take_snapshot(self, empty_folder: Path, architecture: str) -> Snapshot:
+    def take_snapshot(self, empty_folder: Path, architecture: str) -> BuildSnapshot:
         """Copy the files of the build to a folder. The fingerprint is that of the copy, whatever changes meanwhile."""
         top = empty_folder / self._top.name
         folder = top / self.folder.relative_to(self._top)
@@ -140,7 +140,7 @@ class BuildContext:
         except OSError as error:
             message = f"the files of the build cannot be copied to {empty_folder.parent}: {error.strerror}"
             raise Unavailable(f"{message}; add large ones to .dockerignore, or set TMPDIR to another folder") from error
-        return Snapshot(folder, settings[self.dockerfile], self._digest(architecture, settings.values(), files))
+        return BuildSnapshot(folder, settings[self.dockerfile], self._digest(architecture, settings.values(), files))
 
     def _copy_entry(self, name: str, folder: Path) -> None:
         source = self.folder / name

@@ -20,7 +20,7 @@ _Known = dict[str, tuple[int, tuple[int, int, int], str]]
 """The size, the stamp and the digest of files, by their names."""
 
 
-class Digests:
+class DigestCache:
     """The digests of the files in one project's folder. Call `save` at the end."""
 
     def __init__(self, folder: Folder, detector: KeyDetector) -> None:

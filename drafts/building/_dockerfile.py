@@ -14,8 +14,8 @@ _MAX_INSTRUCTIONS = 1000
 _MAX_COPIES = 16  # of one path in a stage
 
 
-class Stage(NamedTuple):
-    """The paths of one stage. They can contain variables."""
+class BuildStage(NamedTuple):
+    """The paths that one stage of a Dockerfile copies. They can contain variables."""
 
     workdir: str = "/"
     code: tuple[str, ...] = ()  # where it has the whole context, or the part that was asked for
@@ -41,26 +41,26 @@ class Dockerfile:
         text = re.sub(r'--platform="([^"\s]*)"', r"--platform=\1", text)
         self._lines = re.sub(r"\\\r?\n", " ", text).splitlines()[:_MAX_INSTRUCTIONS]
 
-    def read_stage(self, target: str, part: str = ".", *, is_file: bool = False) -> Stage:
+    def read_stage(self, target: str, part: str = ".", *, is_file: bool = False) -> BuildStage:
         """Return the stage ``target``, or else the last one, with the paths at which it has a part of the context."""
-        stages = {"": Stage()}
+        stages = {"": BuildStage()}
         name = ""
         for verb, flags, words in self._read_instructions():
             stage = stages[name]
             if verb == "FROM":
                 name = words[-1].lower() if len(words) > 1 else str(len(stages) - 1)
-                stages[name] = stages.get(words[0].lower(), Stage(platform=flags.get("--platform", "")))
+                stages[name] = stages.get(words[0].lower(), BuildStage(platform=flags.get("--platform", "")))
             elif verb == "WORKDIR":
                 stages[name] = stage._replace(workdir=_join(stage.workdir, words[0]))
             elif verb in ("COPY", "ADD"):
                 destination = _join(stage.workdir, words[-1])
-                code = stages.get(flags["--from"].lower(), Stage()).code if "--from" in flags else (part,)
+                code = stages.get(flags["--from"].lower(), BuildStage()).code if "--from" in flags else (part,)
                 copies = list(stage.code)
                 for path, source in product(code, words[:-1]):
                     copies += _follow_copy(path, source, destination, is_file=is_file)
                 code = tuple(dict.fromkeys(copies))[:_MAX_COPIES]
                 stages[name] = stage._replace(code=code, destinations=(*stage.destinations, destination))
-        return stages.get(target.lower() or name, Stage())
+        return stages.get(target.lower() or name, BuildStage())
 
     @property
     def has_bind_mounts(self) -> bool:

@@ -18,8 +18,8 @@ from ...rules.reservation._files import (
 )
 from ..compose import Project, Service
 from ..compose._folder import Folder, LocalFile
-from ..compose._project import Upload
-from ._digests import CHUNK, Digests
+from ..compose._project import FolderUpload
+from ._digests import CHUNK, DigestCache
 from ._key_files import KeyDetector, note_withheld_key
 
 _COMPRESSION_LEVEL = 1  # higher ones are slower than a LAN, and most large files are compressed already
@@ -31,7 +31,7 @@ class PackedFolder:
 
     service: str
     target: str
-    upload: Upload
+    upload: FolderUpload
     versions: Mapping[str, FileVersion]  # by path, in the order of the index
     index: bytes
     digest: str
@@ -82,7 +82,7 @@ def pack_folders(project: Project, folder: Folder, seed: bytes, detector: KeyDet
     if not any(service.uploads for service in project.services.values()):
         return []
     salt = hashlib.blake2b(key=seed, digest_size=16, person=b"folders").hexdigest()
-    digests = Digests(folder, detector)
+    digests = DigestCache(folder, detector)
     packed = []
     for service in project.services.values():
         for target, upload in service.uploads.items():
@@ -98,7 +98,7 @@ def pack_folders(project: Project, folder: Folder, seed: bytes, detector: KeyDet
 
 
 def _list_versions(
-    project: Project, service: Service, target: str, digests: Digests
+    project: Project, service: Service, target: str, digests: DigestCache
 ) -> Iterator[tuple[str, FileVersion]]:
     """Yield the files of an upload by their sorted paths, without the private keys in a folder."""
     is_named = target in service.single_files

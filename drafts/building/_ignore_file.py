@@ -17,6 +17,8 @@ _WILDCARDS = {"**/": "(?:.*/)?", "**": "(?:.*/)?", "*": "[^/]*", "?": "[^/]"}
 
 
 class _Rule(NamedTuple):
+    """One pattern of a ``.dockerignore``."""
+
     pattern: re.Pattern[str]  # matches a path, and all below it
     is_exception: bool
     text: str

@@ -8,12 +8,12 @@ from ...common.words import brief
 from ...errors import Conflict, Unavailable
 from ...rules import find_mountpoint
 from ...rules.hosting._uploads import is_uploaded
-from ._builder import Builder, Built, Job, Report
+from ._builder import Builder, BuildJob, BuiltImage, Report
 from ._names import SCHEME
 from ._saved import SavedImage
 
 
-class Provided(NamedTuple):
+class ReadyImage(NamedTuple):
     """An image at its registry, or one that is ready for its upload."""
 
     address: str
@@ -21,14 +21,14 @@ class Provided(NamedTuple):
     saved: SavedImage | None = None
 
 
-def provide_image(builder: Builder, jobs: Sequence[Job], report: Report, *, pull: bool) -> Provided:
+def provide_image(builder: Builder, jobs: Sequence[BuildJob], report: Report, *, pull: bool) -> ReadyImage:
     """Build the image of some jobs with the same name, and push or save it. ``pull`` is as for `Builder.build`.
 
     Raises:
         Conflict: the build or the push has failed, or the code is in a ``VOLUME`` folder.
     """
     if jobs[0].is_signed and (signed := _find_signed_image(builder, jobs[0].running)):
-        return Provided(jobs[0].running, [], signed)
+        return ReadyImage(jobs[0].running, [], signed)
     built = builder.build(jobs[0], report, pull=pull)
     remarks = list[str]()
     if built.volumes or any(job.service.volumes for job in jobs):
@@ -36,9 +36,9 @@ def provide_image(builder: Builder, jobs: Sequence[Job], report: Report, *, pull
             for job in jobs:
                 remarks += _check_volumes(job, built, has_files)
     if not is_uploaded(built.name):
-        return Provided(builder.push(jobs[0], built, report), remarks)
+        return ReadyImage(builder.push(jobs[0], built, report), remarks)
     saved = builder.save(built.name)
-    return Provided(jobs[0].choose_address(built.name, saved.manifest.digest), remarks, saved)
+    return ReadyImage(jobs[0].choose_address(built.name, saved.manifest.digest), remarks, saved)
 
 
 def _find_signed_image(builder: Builder, address: str) -> SavedImage | None:
@@ -51,7 +51,7 @@ def _find_signed_image(builder: Builder, address: str) -> SavedImage | None:
     return None
 
 
-def _check_volumes(job: Job, built: Built, has_files: Callable[[str], bool]) -> Iterator[str]:
+def _check_volumes(job: BuildJob, built: BuiltImage, has_files: Callable[[str], bool]) -> Iterator[str]:
     """Yield a note for each folder that keeps the files of the first build. Refuse a ``VOLUME`` with the code."""
     service = job.service
     mountpoints = [*service.volumes, *service.folders, *service.tmpfs]
@@ -69,7 +69,7 @@ def _check_volumes(job: Job, built: Built, has_files: Callable[[str], bool]) -> 
         )
 
 
-def _has_code(job: Job, built: Built, folder: str) -> bool:
+def _has_code(job: BuildJob, built: BuiltImage, folder: str) -> bool:
     """Return whether the Dockerfile copies the whole context into a folder, or any file if the program works there."""
     stage = job.context.instructions.read_stage(job.context.build.target)
     paths = [*stage.code, *job.service.code_folders]

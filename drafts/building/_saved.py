@@ -97,6 +97,8 @@ def read_archive(file: IO[bytes]) -> SavedImage:
 
 
 class _ArchivedLayers:
+    """The layers of an image in an archive of ``docker save``."""
+
     def __init__(self, file: IO[bytes]) -> None:
         weakref.finalize(self, file.close)
         self._members = dict[str, str]()  # the name of each layer in the archive, by its digest

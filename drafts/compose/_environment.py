@@ -7,21 +7,23 @@ from ...common.words import brief
 from ...rules import Settings
 from ..inputs._variables import is_password_name
 from . import _keys as keys
-from ._interpolation import Value
-from ._project import SEAL_OVERHEAD, Reading, Service
-from ._reader import Reader
-from ._tree import Part
+from ._interpolation import InterpolatedValue
+from ._project import SEAL_OVERHEAD, LocalDependency, Service
+from ._reader import ComposeReader
+from ._tree import SourceValue
 
 _LIMITS = Settings()
 _MAX_VALUE_BYTES = _LIMITS.maximum_environment_bytes // 2 - SEAL_OVERHEAD  # a sealed value is written in hex
 
-_Entry = tuple[Part, Value | None]  # where a variable is written, and its value; None if it is only named
+_Entry = tuple[
+    SourceValue, InterpolatedValue | None
+]  # where a variable is written, and its value; None if it is only named
 
 
-def read_environment(reader: Reader, service: Service) -> None:
+def read_environment(reader: ComposeReader, service: Service) -> None:
     """Set the environment of a service. ``environment`` wins over the files, and a later file over an earlier one."""
     entries = dict[str, _Entry]()
-    of_files = dict[str, Value]()
+    of_files = dict[str, InterpolatedValue]()
     files = service.part.get("env_file")
     listed = service.part.get("environment")
     own = dict[str, _Entry]()
@@ -42,13 +44,13 @@ def read_environment(reader: Reader, service: Service) -> None:
         reader.refuse(listed, f"has {count} variables; the maximum is {limit}: mount the others as a file")
 
 
-def holds_password(variable: str, readings: Iterable[Reading]) -> bool:
+def holds_password(variable: str, readings: Iterable[LocalDependency]) -> bool:
     """Guess whether a variable holds a password: by its name, or by those of the variables that read it."""
     targets = [reading.name for reading in readings if reading.field == "environment"]
     return any(map(is_password_name, (variable, *targets)))
 
 
-def list_unset_passwords(reader: Reader) -> list[str]:
+def list_unset_passwords(reader: ComposeReader) -> list[str]:
     """Return the variables with passwords that are unset, have no default, and go where no running service has them."""
     names = list[str]()
     for reading in reader.project.readings:
@@ -60,7 +62,7 @@ def list_unset_passwords(reader: Reader) -> list[str]:
     return list(dict.fromkeys(names))
 
 
-def _drop_empty(reader: Reader, files: Part, entries: dict[str, _Entry]) -> dict[str, _Entry]:
+def _drop_empty(reader: ComposeReader, files: SourceValue, entries: dict[str, _Entry]) -> dict[str, _Entry]:
     """Leave out the lines ``NAME=`` of files. Projects ship examples with hundreds of them."""
     kept = {name: (part, value) for name, (part, value) in entries.items() if value is None or value.written}
     if dropped := len(entries) - len(kept):
@@ -69,14 +71,18 @@ def _drop_empty(reader: Reader, files: Part, entries: dict[str, _Entry]) -> dict
     return kept
 
 
-def _list_files(reader: Reader, files: Part) -> Iterable[Part]:
+def _list_files(reader: ComposeReader, files: SourceValue) -> Iterable[SourceValue]:
     """Return the entries of ``env_file``. As in Compose, a file that is named twice counts at its first place."""
     parts = [files] if isinstance(files.content, dict) else files.items()
     return {reader.text(part.get("path") if isinstance(part.content, dict) else part): part for part in parts}.values()
 
 
 def _of_file(
-    reader: Reader, service: Service, part: Part, known: dict[str, Value], values: Mapping[str, Value]
+    reader: ComposeReader,
+    service: Service,
+    part: SourceValue,
+    known: dict[str, InterpolatedValue],
+    values: Mapping[str, InterpolatedValue],
 ) -> dict[str, _Entry]:
     """Return the variables of an entry of ``env_file``, and add them to the ``known`` ones.
 
@@ -90,7 +96,7 @@ def _of_file(
     name = reader.folder.inside(written.replace("\\", "/"))
     if name is None or reader.folder.kind(name) != "file":
         where = "is not in the project's folder" if name else "is outside the project's folder"
-        reading = Reading(service.name, "env_file", written=written, unset=(written,))
+        reading = LocalDependency(service.name, "env_file", written=written, unset=(written,))
         if reader.truth(part.get("required"), default=True):
             reader.lacks(reading, part.problem(f"the file {brief(written)} {where}; put it there"))
         else:
@@ -104,7 +110,7 @@ def _of_file(
     return own | {each: (part, value) for each, value in known.items() if value is not before.get(each)}
 
 
-def _listed(reader: Reader, listed: Part) -> Iterator[tuple[str, _Entry]]:
+def _listed(reader: ComposeReader, listed: SourceValue) -> Iterator[tuple[str, _Entry]]:
     if isinstance(listed.content, dict):
         for name, part in listed.content.items():
             with reader.at(part):
@@ -121,7 +127,9 @@ def _listed(reader: Reader, listed: Part) -> Iterator[tuple[str, _Entry]]:
                 yield name, (part, own if equals or value.demand else None)
 
 
-def _set(reader: Reader, service: Service, name: str, part: Part, written: Value | None) -> None:
+def _set(
+    reader: ComposeReader, service: Service, name: str, part: SourceValue, written: InterpolatedValue | None
+) -> None:
     """Set a variable. One without a value is passed through, if this computer has it."""
     if not name or "=" in name or not name.isprintable() or name != name.strip():
         raise part.error("is not a variable: write NAME=VALUE after a dash, or NAME: VALUE, with no space after NAME")

@@ -47,7 +47,7 @@ class LocalFile(NamedTuple):
     stamp: tuple[int, int, int] = (0, 0, 0)  # its mtime, its ctime and its inode
 
 
-class Listing(NamedTuple):
+class FolderListing(NamedTuple):
     """What is in a folder and below it, by the paths relative to it."""
 
     files: dict[str, LocalFile]
@@ -69,7 +69,7 @@ class Folder(ABC):
         self.private_files = set(ENV_FILES)
         self.path = path
         self._hidden = set[str]()
-        self._listings = dict[str, Listing | InputError]()
+        self._listings = dict[str, FolderListing | InputError]()
 
     def inside(self, written: str) -> str | None:
         """Normalize a path from a Compose file. Return None if it is outside the folder."""
@@ -116,7 +116,7 @@ class Folder(ABC):
             self._hidden.update(names)
             self._listings.clear()
 
-    def list_below(self, name: str) -> Listing:
+    def list_below(self, name: str) -> FolderListing:
         """Return what a folder has. A file has only itself, with an empty path, and what is missing has nothing."""
         if name not in self._listings:
             try:
@@ -128,15 +128,15 @@ class Folder(ABC):
             raise listing
         return listing
 
-    def _list(self, name: str) -> Listing:
+    def _list(self, name: str) -> FolderListing:
         kind = self.kind(name)
         if kind == "file":
-            return Listing({"": self.describe(name)}, [], [])
+            return FolderListing({"": self.describe(name)}, [], [])
         is_hidden = not self._hidden.isdisjoint((name, *map(str, PurePosixPath(name).parents)))
-        return Listing({}, [], []) if kind == "missing" or is_hidden else self._walk(name)
+        return FolderListing({}, [], []) if kind == "missing" or is_hidden else self._walk(name)
 
-    def _walk(self, name: str) -> Listing:
-        listing = Listing({}, [], [])
+    def _walk(self, name: str) -> FolderListing:
+        listing = FolderListing({}, [], [])
         top = "" if name == "." else f"{name}/"
         waiting = [""]
         remaining = MAX_PROJECT_FILES
@@ -162,7 +162,9 @@ class Folder(ABC):
                     waiting.append(path)
                 else:
                     listing.files[path] = found
-        return Listing(dict(sorted(listing.files.items())), sorted(listing.empty_folders), sorted(listing.private))
+        return FolderListing(
+            dict(sorted(listing.files.items())), sorted(listing.empty_folders), sorted(listing.private)
+        )
 
     def _is_private(self, name: str) -> bool:
         return name in self.private_files or name == GIT or name.endswith(f"/{GIT}")
@@ -187,12 +189,12 @@ def joined(folder: str, name: str) -> str:
 
 def folder_at(path: Path) -> Folder:
     """Return the files in a local folder. Symlinks are followed only within it."""
-    return _OnDisk(path)
+    return _DiskFolder(path)
 
 
 def folder_of(files: Mapping[str, bytes]) -> Folder:
     """Return files in memory, such as uploaded ones, by their paths in the project."""
-    return _InMemory(files)
+    return _MemoryFolder(files)
 
 
 def compose_file_in(path: Path) -> Path | None:
@@ -200,7 +202,9 @@ def compose_file_in(path: Path) -> Path | None:
     return next((path / name for name in COMPOSE_FILES if (path / name).is_file()), None)
 
 
-class _OnDisk(Folder):
+class _DiskFolder(Folder):
+    """The folder of a project on this computer."""
+
     def __init__(self, path: Path) -> None:
         self._root = path.resolve()
         self._as_typed = path.absolute()
@@ -272,7 +276,9 @@ def _describe(name: str, status: os.stat_result) -> LocalFile:
     return LocalFile(name, status.st_size, mode if mode == _FOR_ALL else mode & 0o755, stamp)
 
 
-class _InMemory(Folder):
+class _MemoryFolder(Folder):
+    """The files of a project that a program gives as values."""
+
     def __init__(self, files: Mapping[str, bytes]) -> None:
         super().__init__()
         self._files = {name: content for path, content in files.items() if (name := self.inside(path))}

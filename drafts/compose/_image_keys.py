@@ -15,10 +15,10 @@ from ..building._names import name_repository
 from ..inputs._requirements import image_address
 from . import _keys as keys
 from ._folder import joined
-from ._project import Build, Reading, Service
-from ._reader import Reader
+from ._project import Build, LocalDependency, Service
+from ._reader import ComposeReader
 from ._service_keys import read_extra_hosts
-from ._tree import MAX_FILE_SIZE, Part
+from ._tree import MAX_FILE_SIZE, SourceValue
 
 _BUILD_TEXTS = ("context", "dockerfile", "target", "network", "shm_size")
 _URL = re.compile(r"\w+://|git@|github\.com/")
@@ -32,7 +32,7 @@ _DATA_FOLDERS = ("data", "files", "instance", "log", "logs", "media", "storage",
 """Programs keep data in these, even if they have some code, too."""
 
 
-def read_builds(reader: Reader) -> None:
+def read_builds(reader: ComposeReader) -> None:
     """Read the ``build`` of each service. One that names the image of another's build gets that build, too."""
     services = reader.project.services.values()
     by_image = dict[str, Build]()
@@ -46,7 +46,7 @@ def read_builds(reader: Reader) -> None:
         _read_pull_policy(reader, service)
 
 
-def _read_pull_policy(reader: Reader, service: Service) -> None:
+def _read_pull_policy(reader: ComposeReader, service: Service) -> None:
     part = service.part.get("pull_policy")
     with reader.at(part):
         policy = reader.text(part)
@@ -63,7 +63,7 @@ def _get_written_image(service: Service) -> str:
     return written.removesuffix(":latest") if isinstance(written, str) else ""
 
 
-def _read_build(reader: Reader, service: Service) -> Build:
+def _read_build(reader: ComposeReader, service: Service) -> Build:
     """Read ``build``. Its errors, notes and variables count only if the image is built."""
     part = service.part.get("build")
     build = Build(name_repository(reader.name, service.name), part)
@@ -91,7 +91,7 @@ def _read_build(reader: Reader, service: Service) -> Build:
     return replace(build, problems=own.problems, notes=own.project.notes, shell_variables=variables)
 
 
-def _read_args(reader: Reader, listed: Part) -> dict[str, str]:
+def _read_args(reader: ComposeReader, listed: SourceValue) -> dict[str, str]:
     """Return the build arguments. One without a value is passed on if it is set, or else keeps its default."""
     args = {}
     for name, part in listed.named().items():
@@ -105,7 +105,7 @@ def _read_args(reader: Reader, listed: Part) -> dict[str, str]:
     return args
 
 
-def read_image(reader: Reader, service: Service) -> None:
+def read_image(reader: ComposeReader, service: Service) -> None:
     """Set the image that a service names. Without one, it lacks an image until that is built."""
     image = service.part.get("image")
     if image.content is not None:
@@ -121,7 +121,7 @@ def read_image(reader: Reader, service: Service) -> None:
         raise service.part.error("has no image; add one, as in image: nginx:1.27")
 
 
-def _read_address(reader: Reader, image: Part) -> str:
+def _read_address(reader: ComposeReader, image: SourceValue) -> str:
     value = reader.value(image)
     try:
         return image_address(reader.text(image))
@@ -131,9 +131,9 @@ def _read_address(reader: Reader, image: Part) -> str:
         raise (error if error.errors else image.error(error.message)) from None
 
 
-def _lack_image(reader: Reader, service: Service, build: Build, error: InputError | None = None) -> None:
+def _lack_image(reader: ComposeReader, service: Service, build: Build, error: InputError | None = None) -> None:
     """Record that a service has no valid ``image``. An invalid one matters only if it has to name the registry."""
-    reading = Reading(service.name, "image", unset=("--image",))
+    reading = LocalDependency(service.name, "image", unset=("--image",))
     if reader.project.registry or error is None:
         refusal = build.part.problem("is not built yet; workloadmanager up does that")
         reader.project.readings.append(replace(reading, refusal=refusal))
@@ -141,7 +141,7 @@ def _lack_image(reader: Reader, service: Service, build: Build, error: InputErro
         reader.lacks(reading, error.errors[0])
 
 
-def is_built_in(reader: Reader, service: Service, source: str, target: str) -> bool:
+def is_built_in(reader: ComposeReader, service: Service, source: str, target: str) -> bool:
     """Return whether a mounted folder is the context of a build whose Dockerfile copies it to the same path.
 
     A pasted Compose file has no Dockerfile. There, each mount stays out that the running service has left out.
@@ -165,11 +165,11 @@ def is_built_in(reader: Reader, service: Service, source: str, target: str) -> b
     return _has_context_at(reader, build, dockerfile, target)
 
 
-def _has_context_at(reader: Reader, build: Build, dockerfile: str, target: str) -> bool:
+def _has_context_at(reader: ComposeReader, build: Build, dockerfile: str, target: str) -> bool:
     return Dockerfile(_read_build_file(reader, build, dockerfile)).read_stage(build.target).has_code_at(target)
 
 
-def is_built_code(reader: Reader, service: Service, source: str, target: str) -> bool:
+def is_built_code(reader: ComposeReader, service: Service, source: str, target: str) -> bool:
     """Return whether a mounted folder is code that the built image of a service has, and does not look like data."""
     try:
         if not is_built_in(reader, service, source, target):
@@ -179,7 +179,7 @@ def is_built_code(reader: Reader, service: Service, source: str, target: str) ->
     return True
 
 
-def copies_built_code(reader: Reader, service: Service, source: str, target: str) -> bool:
+def copies_built_code(reader: ComposeReader, service: Service, source: str, target: str) -> bool:
     """Return whether a folder is code that the built image has. A volume there would hide what the build adds.
 
     Without a Dockerfile, as in a pasted file, each folder in the context that runs as a copy may be such code.
@@ -199,18 +199,18 @@ def copies_built_code(reader: Reader, service: Service, source: str, target: str
     return True
 
 
-def require_code_in_image(reader: Reader, service: Service, source: str, target: str, reason: str) -> None:
+def require_code_in_image(reader: ComposeReader, service: Service, source: str, target: str, reason: str) -> None:
     """Raise `InputError` unless the built image can replace a mount that cannot be copied for some ``reason``."""
     _require_code(reader, service, source, target, reason)
     if _runs_with_copies(reader, service, target):  # its program may have written to these
         raise InputError(reason + advise_on_code(service, source))
 
 
-def _runs_with_copies(reader: Reader, service: Service, target: str) -> bool:
+def _runs_with_copies(reader: ComposeReader, service: Service, target: str) -> bool:
     return any(path.startswith(f"{target}/") for path in reader.deployed.files.get(service.name, ()))
 
 
-def _require_code(reader: Reader, service: Service, source: str, target: str, reason: str) -> None:
+def _require_code(reader: ComposeReader, service: Service, source: str, target: str, reason: str) -> None:
     """Raise `InputError` unless the built image has the files of a mount, and they do not look like data."""
     build = service.build
     if build is None:
@@ -238,7 +238,7 @@ def advise_on_code(service: Service, written: str) -> str:
     return f"; if the image has this code, add x-workloadmanager: {{skip_mounts: [{brief(written)}]}}"
 
 
-def _has_in_image(reader: Reader, build: Build, name: str, target: str, files: list[str]) -> bool:
+def _has_in_image(reader: ComposeReader, build: Build, name: str, target: str, files: list[str]) -> bool:
     """Return whether a build copies a file, or a folder with some ``files``, to a path of its image."""
     dockerfile = _find_dockerfile(reader, build)
     part = _name_in_context(build, name)
@@ -263,13 +263,13 @@ def _name_in_context(build: Build, path: str) -> str | None:
     return None if {"..", "~"} & set(name.parts) else str(name)
 
 
-def _find_dockerfile(reader: Reader, build: Build) -> str:
+def _find_dockerfile(reader: ComposeReader, build: Build) -> str:
     """Return the name of the Dockerfile in the context; empty if the project's folder does not have it."""
     names = [build.dockerfile] if build.dockerfile else DOCKERFILES
     return next((name for name in names if _read_build_file(reader, build, name)), "")
 
 
-def _read_build_file(reader: Reader, build: Build, name: str) -> bytes:
+def _read_build_file(reader: ComposeReader, build: Build, name: str) -> bytes:
     """Return the content of a file in the context; nothing if it cannot be read, which the build reports."""
     path = reader.folder.inside(joined(build.context, name))
     with suppress(InputError):

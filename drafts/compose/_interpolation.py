@@ -36,7 +36,7 @@ _ESCAPES = {
 
 
 @dataclass
-class Value:
+class InterpolatedValue:
     """An interpolated string, with the variables that it used."""
 
     text: str = ""
@@ -46,7 +46,7 @@ class Value:
     of_shell: dict[str, None] = field(default_factory=dict)  # those that come from the shell
     demand: str = ""  # the error message, if ``${NAME:?}`` names an unset variable
 
-    def read(self, other: Value) -> str:
+    def read(self, other: InterpolatedValue) -> str:
         """Record the variables of a value that is embedded in this one, and return its string."""
         self.given |= other.given
         self.unset |= {name: has and self.unset.get(name, True) for name, has in other.unset.items()}
@@ -55,18 +55,18 @@ class Value:
         return other.text
 
 
-type Lookup = Callable[[str], Value | None]
+type Lookup = Callable[[str], InterpolatedValue | None]
 """Returns a variable; None if it is not set."""
 
 
-def interpolated(text: str, lookup: Lookup, advice: str = SET_VARIABLE, depth: int = 0) -> Value:
+def interpolated(text: str, lookup: Lookup, advice: str = SET_VARIABLE, depth: int = 0) -> InterpolatedValue:
     """Interpolate a string. Errors never quote it, since it can be a secret.
 
     ``advice`` ends the error about a required variable that is missing.
     """
     if depth > _MAX_DEPTH:
         raise InputError(f"has variables that are nested more than {_MAX_DEPTH} levels deep")
-    value = Value(written=text)
+    value = InterpolatedValue(written=text)
     pieces = list[str]()
     at = 0
     length = 0
@@ -98,13 +98,13 @@ def _closing_brace(text: str, start: int) -> int:
     return end
 
 
-def _replacement(inner: str, value: Value, lookup: Lookup, advice: str, depth: int) -> str:
+def _replacement(inner: str, value: InterpolatedValue, lookup: Lookup, advice: str, depth: int) -> str:
     """Return the replacement for ``${inner}``, and record its variables in ``value``."""
     if not (parts := _BRACED.fullmatch(inner)):
         raise InputError("has a ${ without a variable such as ${NAME} or ${NAME:-default}; write $$ for a dollar sign")
     name, colon, sign, other = parts.groups()
     variable = lookup(name)
-    text = value.read(variable or Value(unset={name: bool(sign)}))
+    text = value.read(variable or InterpolatedValue(unset={name: bool(sign)}))
     if variable:
         value.given[name] = text
     is_set = bool(text if colon else variable)
@@ -118,7 +118,7 @@ def _replacement(inner: str, value: Value, lookup: Lookup, advice: str, depth: i
     return "" if sign == "+" else text
 
 
-def assignments(text: str, source: str, lookup: Lookup) -> Iterator[tuple[str, Value | None] | Problem]:
+def assignments(text: str, source: str, lookup: Lookup) -> Iterator[tuple[str, InterpolatedValue | None] | Problem]:
     """Yield the variables and the syntax errors of a file such as ``.env``. A bare name has the value None."""
     at = 0
     while (at := _end_of(_BLANK, text, at)) < len(text):
@@ -133,7 +133,7 @@ def assignments(text: str, source: str, lookup: Lookup) -> Iterator[tuple[str, V
         at = end
 
 
-def _assignment(text: str, at: int, lookup: Lookup) -> tuple[str, Value | None, int]:
+def _assignment(text: str, at: int, lookup: Lookup) -> tuple[str, InterpolatedValue | None, int]:
     """Return the name and the value of the line that begins at a position, and where it ends."""
     if not (head := _ASSIGNMENT.match(text, at)):
         raise InputError("is not NAME=VALUE; begin a comment with #")
@@ -147,7 +147,7 @@ def _assignment(text: str, at: int, lookup: Lookup) -> tuple[str, Value | None, 
     if not (quoted := _QUOTED.match(text, at)):
         raise InputError(f"the quotation mark of {name} is not closed, or the line goes on after it")
     if quoted[1] is not None:
-        return name, Value(quoted[1].replace("\\'", "'"), quoted[1]), quoted.end()
+        return name, InterpolatedValue(quoted[1].replace("\\'", "'"), quoted[1]), quoted.end()
     return name, interpolated(_ESCAPE.sub(_unescape, quoted[2]), lookup), quoted.end()
 
 
@@ -162,17 +162,17 @@ def _end_of(pattern: re.Pattern[str], text: str, at: int) -> int:
     return found.end() if (found := pattern.match(text, at)) else at
 
 
-def raw_assignments(text: str) -> Iterator[tuple[str, Value | None]]:
+def raw_assignments(text: str) -> Iterator[tuple[str, InterpolatedValue | None]]:
     """Yield the variables of a file in the format ``raw``, where quotes and dollar signs are literal."""
     for line in map(str.lstrip, text.split("\n")):
         if line and not line.startswith("#"):
             name, equals, value = line.partition("=")
-            yield name.rstrip(), Value(value, value) if equals else None
+            yield name.rstrip(), InterpolatedValue(value, value) if equals else None
 
 
-def together(values: Iterable[Value]) -> Value:
+def together(values: Iterable[InterpolatedValue]) -> InterpolatedValue:
     """Combine the variables that several values used, without their strings."""
-    whole = Value()
+    whole = InterpolatedValue()
     written = []
     for each in values:
         whole.read(each)

@@ -10,8 +10,8 @@ from ...errors import InputError, Problem
 from ._environment import holds_password
 from ._folder import folder_of
 from ._load import read_with
-from ._project import Choices, Deployed, Project, Reading
-from ._reader import Advice, Reader
+from ._project import Choices, DeployedProject, LocalDependency, Project
+from ._reader import ComposeReader, VariableAdvice
 from ._tree import read_tree
 
 # A server reads pasted files, so they have lower limits than those on a customer's computer.
@@ -22,7 +22,7 @@ _MAX_TOTAL_LENGTH = 512 * 1024  # characters of all values together
 _SOURCE = "the file"
 _NO_FILES = "files of your computer cannot be pasted"
 _UP = "order it in a terminal, with workloadmanager up"
-_FORM_ADVICE = Advice("type it into its field", "is empty", "; to run it, remove its profiles")
+_FORM_ADVICE = VariableAdvice("type it into its field", "is empty", "; to run it, remove its profiles")
 
 
 class Variable(NamedTuple):
@@ -35,15 +35,17 @@ class Variable(NamedTuple):
     is_missing: bool = False  # it is a password that would be ordered empty
 
 
-class Pasted(NamedTuple):
-    """The result of `read_pasted`."""
+class PastedFile(NamedTuple):
+    """A Compose file that was pasted into the dashboard: its project, its errors and its variables."""
 
     project: Project | None  # None if the file is malformed
     problems: list[Problem]  # why it cannot be ordered
     variables: list[Variable]  # even if it has errors
 
 
-def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None = None, *, name: str = "") -> Pasted:
+def read_pasted(
+    text: str, values: Mapping[str, str], deployed: DeployedProject | None = None, *, name: str = ""
+) -> PastedFile:
     """Read a Compose file with the given variables. No local file and no environment variable is read.
 
     With ``deployed``, it changes a running app, which may have the files and passwords that are missing here. Their
@@ -52,11 +54,11 @@ def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None 
     """
     try:
         tree = read_tree(text, _SOURCE, _MAX_VALUES)
-        reader = Reader(tree, folder_of({}), values, may_keep=True, max_length=_MAX_TOTAL_LENGTH)
+        reader = ComposeReader(tree, folder_of({}), values, may_keep=True, max_length=_MAX_TOTAL_LENGTH)
     except InputError as error:
-        return Pasted(None, [*error.problems], [])
+        return PastedFile(None, [*error.problems], [])
     reader.advice = _FORM_ADVICE._replace(is_unset="has no value here") if deployed else _FORM_ADVICE
-    reader.deployed = deployed or Deployed(name=name)
+    reader.deployed = deployed or DeployedProject(name=name)
     project: Project | None = None
     try:
         project = read_with(reader, Choices())
@@ -67,14 +69,14 @@ def read_pasted(text: str, values: Mapping[str, str], deployed: Deployed | None 
         problems = []
         project.notes = _in_order([*project.notes, *_folders(project)])
     if len(reader.uses) > MAX_VARIABLES:
-        return Pasted(None, [Problem(f"it reads more than {MAX_VARIABLES} variables; {_UP}", source=_SOURCE)], [])
+        return PastedFile(None, [Problem(f"it reads more than {MAX_VARIABLES} variables; {_UP}", source=_SOURCE)], [])
     variables = sorted((_describe_variable(reader, used) for used in reader.uses), key=lambda each: each.line)
     readings = [_reword_refusal(reading) for reading in reader.project.readings]
     if deployed:
         reader.project.readings = [_demand_passwords(reading, variables) for reading in readings]
     else:
         problems += [reading.refusal for reading in readings if reading.refusal]
-    return Pasted(project, _in_order(problems), variables)
+    return PastedFile(project, _in_order(problems), variables)
 
 
 def _drop_built_images(project: Project) -> None:
@@ -83,10 +85,10 @@ def _drop_built_images(project: Project) -> None:
         if service.build and service.image:
             service.image = ""
             refusal = service.build.describe_missing_registry(service.name)
-            project.readings.append(Reading(service.name, "image", refusal=refusal))
+            project.readings.append(LocalDependency(service.name, "image", refusal=refusal))
 
 
-def _describe_variable(reader: Reader, name: str) -> Variable:
+def _describe_variable(reader: ComposeReader, name: str) -> Variable:
     uses = reader.uses[name]
     bare = re.compile(rf"\$\{{?{re.escape(name)}(?!\w|:?[-+])")
     readings = [reading for reading in reader.project.readings if name in (*reading.given, *reading.unset)]
@@ -100,7 +102,7 @@ def _describe_variable(reader: Reader, name: str) -> Variable:
     )
 
 
-def _reword_refusal(reading: Reading) -> Reading:
+def _reword_refusal(reading: LocalDependency) -> LocalDependency:
     if reading.refusal and reading.field == "image":
         message = f"nothing is built here; {_UP}, or remove build if its image is in a registry"
     elif reading.refusal and reading.unset == (reading.written,):
@@ -110,7 +112,7 @@ def _reword_refusal(reading: Reading) -> Reading:
     return replace(reading, refusal=replace(reading.refusal, message=message))
 
 
-def _demand_passwords(reading: Reading, variables: list[Variable]) -> Reading:
+def _demand_passwords(reading: LocalDependency, variables: list[Variable]) -> LocalDependency:
     """Return a reading that is refused if it lacks a password, unless its service has a value for it already."""
     for variable in variables:
         if variable.is_missing and variable.name in reading.unset and not reading.refusal:

@@ -12,10 +12,10 @@ from ...common.words import brief
 from ...errors import InputError, Message, Problem
 from ...schema import closest
 from ._folder import Folder
-from ._interpolation import SET_VARIABLE, Value, assignments, interpolated, raw_assignments
-from ._keys import Keys
-from ._project import Deployed, Project, Reading, Sealed
-from ._tree import MAX_FILE_SIZE, NOT_TEXT, Part
+from ._interpolation import SET_VARIABLE, InterpolatedValue, assignments, interpolated, raw_assignments
+from ._keys import ComposeKeys
+from ._project import DeployedProject, LocalDependency, Project, Sealed
+from ._tree import MAX_FILE_SIZE, NOT_TEXT, SourceValue
 
 _RESERVED_PREFIX = "WORKLOADMANAGER_"  # never read: such variables hold the customer's passphrase and logins
 _MAX_TOTAL_LENGTH = 4 * 2**20  # characters of all values together, which anchors and variables can repeat
@@ -23,7 +23,7 @@ MAX_PROBLEMS = 99
 PROJECT_NAME = "COMPOSE_PROJECT_NAME"
 
 
-class Advice(NamedTuple):
+class VariableAdvice(NamedTuple):
     """The ends of the messages that depend on where variables come from. The defaults are for a terminal."""
 
     set_variable: str = SET_VARIABLE
@@ -32,7 +32,7 @@ class Advice(NamedTuple):
 
 
 class LimitExceeded(Exception):
-    """Aborts the reading. Its argument is the `Problem`."""
+    """A Compose file is past a limit, which aborts its reading. Its argument is the `Problem`."""
 
 
 def read_switch(text: str) -> bool | None:
@@ -40,8 +40,8 @@ def read_switch(text: str) -> bool | None:
     return {"1": True, "t": True, "0": False, "f": False}.get(text.strip().lower(), truth_in(text))
 
 
-class Reader:
-    """The state of one reading. Values are interpolated on demand, so unused variables are neither listed nor needed.
+class ComposeReader:
+    """The state while one Compose file is read. Values are interpolated on demand, so unused variables are not needed.
 
     Attributes:
         project: what was read so far.
@@ -58,7 +58,7 @@ class Reader:
 
     def __init__(
         self,
-        top: Part,
+        top: SourceValue,
         folder: Folder,
         shell: Mapping[str, str],
         *,
@@ -71,12 +71,12 @@ class Reader:
         self._may_keep = may_keep
         self.project = Project()
         self.problems = list[Problem]()
-        self.dotenv = dict[str, Value]()
-        self.empty = dict[str, Part]()
-        self.uses = dict[str, list[tuple[Part, str]]]()
-        self.advice = Advice()
+        self.dotenv = dict[str, InterpolatedValue]()
+        self.empty = dict[str, SourceValue]()
+        self.uses = dict[str, list[tuple[SourceValue, str]]]()
+        self.advice = VariableAdvice()
         self.name = ""
-        self.deployed = Deployed()
+        self.deployed = DeployedProject()
         self.has_overlays = False
         self.has_env_files = False
         self._total_length = 0
@@ -88,7 +88,7 @@ class Reader:
         return self.deployed.name or self.name
 
     @contextmanager
-    def at(self, part: Part) -> Iterator[None]:
+    def at(self, part: SourceValue) -> Iterator[None]:
         """Record the error of a ``with`` block, and continue after it."""
         try:
             yield
@@ -96,7 +96,7 @@ class Reader:
             self.problems += error.errors or [replace(part.problem(error.message), hints=error.hints)]
 
     @contextmanager
-    def aside(self) -> Iterator[Reader]:
+    def aside(self) -> Iterator[ComposeReader]:
         """Yield a reader that keeps its errors, notes and variables to itself, within the limits of this one."""
         own = copy(self)
         own.project = Project()
@@ -106,15 +106,15 @@ class Reader:
         yield own
         self._total_length = own._total_length  # noqa: SLF001 - of this class
 
-    def refuse(self, part: Part, message: str) -> None:
+    def refuse(self, part: SourceValue, message: str) -> None:
         """Record a validation error, and continue."""
         self.problems.append(part.problem(message))
 
-    def note(self, part: Part, message: str) -> None:
+    def note(self, part: SourceValue, message: str) -> None:
         """Record a difference from Docker."""
         self.project.notes.append(part.problem(message))
 
-    def ignore(self, part: Part, reason: str) -> None:
+    def ignore(self, part: SourceValue, reason: str) -> None:
         """Record that a value has no effect."""
         self.note(part, Message(f"is ignored: {reason}", code="ignored"))
 
@@ -126,7 +126,7 @@ class Reader:
                 danger = ", so a password stays empty" if name in self.project.unset_passwords else ""
                 self.note(part, f"the variable {brief(name)} {self.advice.is_unset}{danger}")
 
-    def spend(self, part: Part, amount: int) -> None:
+    def spend(self, part: SourceValue, amount: int) -> None:
         """Count characters towards the limit of a project."""
         self._total_length += amount
         if len(self.problems) > MAX_PROBLEMS:
@@ -136,9 +136,9 @@ class Reader:
                 part.problem(f"the values up to here have more than {self._max_length / 2**20:g} MiB together")
             )
 
-    def table(self, part: Part, keys: Keys) -> dict[str, Part]:
+    def table(self, part: SourceValue, keys: ComposeKeys) -> dict[str, SourceValue]:
         """Return the fields of a mapping that are taken and have a value. Note or refuse the others."""
-        taken = dict[str, Part]()
+        taken = dict[str, SourceValue]()
         for key, each in part.fields().items():
             self.spend(each, 256)
             if key in keys.taken:
@@ -151,18 +151,18 @@ class Reader:
                 self.refuse(each, f"is not a key here; {advice}{unseen_near(key, 1)}")
         return taken
 
-    def _not_taken(self, part: Part, note: str, refusal: str) -> None:
+    def _not_taken(self, part: SourceValue, note: str, refusal: str) -> None:
         if part.content and note:
             self.ignore(part, note)
         elif part.content and part.content != "false":
             self.refuse(part, refusal)
 
-    def variable(self, name: str) -> Value | None:
+    def variable(self, name: str) -> InterpolatedValue | None:
         """Return a variable of the shell, or else of ``.env``. As in Compose, one variable has the project's name."""
         if name == PROJECT_NAME and self.name:
-            return Value(self.name)
+            return InterpolatedValue(self.name)
         if name in self._shell and not name.startswith(_RESERVED_PREFIX):
-            return Value(self._shell[name], of_shell={name: None})
+            return InterpolatedValue(self._shell[name], of_shell={name: None})
         return self.dotenv.get(name)
 
     def switch(self, name: str) -> bool | None:
@@ -170,15 +170,15 @@ class Reader:
         variable = self.variable(name)
         return read_switch(variable.text) if variable else None
 
-    def passed_on(self, part: Part, name: str) -> Value:
+    def passed_on(self, part: SourceValue, name: str) -> InterpolatedValue:
         """Return the value of a variable that the file names without a value."""
         variable = self.variable(name)
-        value = Value(written=f"${{{name}}}")
-        value.text = value.read(variable or Value(unset={name: True}))
+        value = InterpolatedValue(written=f"${{{name}}}")
+        value.text = value.read(variable or InterpolatedValue(unset={name: True}))
         value.given |= {name: value.text} if variable else {}
         return self.used(part, value)
 
-    def value(self, part: Part) -> Value:
+    def value(self, part: SourceValue) -> InterpolatedValue:
         """Interpolate a part. The caller has to handle its ``demand``."""
         typed = part.typed()
         try:
@@ -186,7 +186,7 @@ class Reader:
         except InputError as error:
             raise part.error(error.errors[0].message if error.errors else error.message) from error
 
-    def used(self, part: Part, value: Value) -> Value:
+    def used(self, part: SourceValue, value: InterpolatedValue) -> InterpolatedValue:
         """Record that a value goes into the reservation."""
         self.spend(part, 16 + len(value.text) + len(value.written) + len(value.given) + len(value.unset))
         if NOT_TEXT.search(value.text):
@@ -199,31 +199,33 @@ class Reader:
                 self.empty.setdefault(name, part)
         return value
 
-    def text(self, part: Part) -> str:
+    def text(self, part: SourceValue) -> str:
         """Return a string that will not be sealed, interpolated and stripped."""
         value = self.value(part)
         if value.demand:
             raise part.error(value.demand)
         return value.text.strip()
 
-    def truth(self, part: Part, *, default: bool = False) -> bool:
+    def truth(self, part: SourceValue, *, default: bool = False) -> bool:
         """Return a boolean."""
         truth = truth_in(text) if (text := self.text(part)) else default
         if truth is None:
             raise part.error("must be true or false")
         return truth
 
-    def read_whole_list(self, key: Part, flag: str, given: Sequence[str]) -> list[tuple[Part, str]] | None:
+    def read_whole_list(
+        self, key: SourceValue, flag: str, given: Sequence[str]
+    ) -> list[tuple[SourceValue, str]] | None:
         """Return the values of a flag, or else of its key: none for ``none``, and None if both are missing."""
         if not given and key.content is None:
             return None
-        entries = list[tuple[Part, str]]()
+        entries = list[tuple[SourceValue, str]]()
         with self.at(key):
-            texts = [(Part(None, flag), text) for text in given] or self._list_texts(key)
+            texts = [(SourceValue(None, flag), text) for text in given] or self._list_texts(key)
             entries = [(part, word) for part, text in texts for word in text.replace(",", " ").split()]
         self.spend(key, 1024 * len(entries))
         if given and not entries:
-            self.refuse(Part(None, flag), "is empty; for the empty list, write none")
+            self.refuse(SourceValue(None, flag), "is empty; for the empty list, write none")
         for part, word in entries:
             if word.lower() == "none":
                 if len(entries) > 1:
@@ -231,7 +233,7 @@ class Reader:
                 return []
         return entries
 
-    def _list_texts(self, part: Part) -> list[tuple[Part, str]]:
+    def _list_texts(self, part: SourceValue) -> list[tuple[SourceValue, str]]:
         """Return the strings of a list. YAML reads ``git: 22`` as a mapping, which counts as ``git:22``."""
         if isinstance(part.content, list):
             return [entry for item in part.content for entry in self._list_texts(item)]
@@ -240,16 +242,16 @@ class Reader:
             return [(item, f"{name}:{text}") for name, value in fields for item, text in self._list_texts(value)]
         return [(part, self.text(part))]
 
-    def sealed(self, part: Part, service: str, field: Sealed, value: Value, name: str = "") -> bool:
+    def sealed(self, part: SourceValue, service: str, field: Sealed, value: InterpolatedValue, name: str = "") -> bool:
         """Record the variables that a sealed part of a service uses, and return whether there are any."""
-        reading = Reading(service, field, name, value.written, value.given, tuple(value.unset))
+        reading = LocalDependency(service, field, name, value.written, value.given, tuple(value.unset))
         if value.demand:
             self.lacks(reading, part.problem(value.demand))
         elif value.given or value.unset:
             self.project.readings.append(reading)
         return bool(value.given or value.unset)
 
-    def lacks(self, reading: Reading, refusal: Problem) -> None:
+    def lacks(self, reading: LocalDependency, refusal: Problem) -> None:
         """Record a missing variable or file: as an error, or for later if a reservation may have the value."""
         if self._may_keep:
             self.project.readings.append(replace(reading, refusal=refusal))
@@ -270,8 +272,8 @@ class Reader:
         self,
         name: str,
         text: str,
-        into: dict[str, Value],
-        own: Mapping[str, Value] | None = None,
+        into: dict[str, InterpolatedValue],
+        own: Mapping[str, InterpolatedValue] | None = None,
         *,
         is_raw: bool = False,
     ) -> list[str]:
@@ -279,11 +281,11 @@ class Reader:
 
         As in Compose, it can use those of the shell and ``.env``, then a service's ``own``, and then those before it.
         """
-        whole = Part(None, source=name)
+        whole = SourceValue(None, source=name)
         alone = []
         self.spend(whole, len(text) + len(into))
 
-        def lookup(variable: str) -> Value | None:
+        def lookup(variable: str) -> InterpolatedValue | None:
             found = self.variable(variable) or (own or {}).get(variable) or into.get(variable)
             self.spend(whole, len(found.text) + len(found.given) + len(found.unset) if found else 0)
             return found

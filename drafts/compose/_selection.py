@@ -7,9 +7,9 @@ from typing import NamedTuple
 
 from ...errors import InputError, printable
 from ._folder import compose_file_in, folder_at
-from ._interpolation import Value
-from ._reader import LimitExceeded, Reader, read_switch
-from ._tree import MAX_FILE_SIZE, Part
+from ._interpolation import InterpolatedValue
+from ._reader import ComposeReader, LimitExceeded, read_switch
+from ._tree import MAX_FILE_SIZE, SourceValue
 
 COMPOSE_FILE = "COMPOSE_FILE"
 _SEPARATOR = "COMPOSE_PATH_SEPARATOR"
@@ -43,9 +43,9 @@ def find_compose_files(folder: Path, environ: Mapping[str, str], env_files: EnvF
     if not paths:
         path = compose_file_in(folder)
         return ComposeFiles([path], is_default=True) if path else None
-    variable = Part(None, COMPOSE_FILE)
+    variable = SourceValue(None, COMPOSE_FILE)
     if COMPOSE_FILE not in environ:
-        variable = Part(None, COMPOSE_FILE, env_files[-1][0] if env_files else str(folder / ".env"))
+        variable = SourceValue(None, COMPOSE_FILE, env_files[-1][0] if env_files else str(folder / ".env"))
     for path in paths:
         name = printable(str(path))
         if not path.is_file():
@@ -57,9 +57,9 @@ def find_compose_files(folder: Path, environ: Mapping[str, str], env_files: EnvF
     return ComposeFiles(paths, is_default=False)
 
 
-def read_dotenv(folder: Path, environ: Mapping[str, str], env_files: EnvFiles = ()) -> dict[str, Value]:
+def read_dotenv(folder: Path, environ: Mapping[str, str], env_files: EnvFiles = ()) -> dict[str, InterpolatedValue]:
     """Return the variables of the ``.env`` in a folder, or of the files that take its place."""
-    reader = Reader(Part(None), folder_at(folder), environ, may_keep=False)
+    reader = ComposeReader(SourceValue(None), folder_at(folder), environ, may_keep=False)
     try:
         for name, text in env_files or [(".env", reader.text_file(".env"))]:
             reader.parse_variables(name, text, reader.dotenv)

@@ -15,10 +15,10 @@ from ...rules.reservation._options import HOST_ALIAS
 from ..inputs._options import signal_in, whole_number
 from ..inputs._site_syntax import MAX_PORT, NOT_HTTP, tcp_ports_in
 from . import _keys as keys
-from ._interpolation import Value, together
+from ._interpolation import InterpolatedValue, together
 from ._project import MILLICORES, Sealed, Service
-from ._reader import Reader
-from ._tree import Part
+from ._reader import ComposeReader
+from ._tree import SourceValue
 
 _PIECE = re.compile(r"""'([^']*)'|"((?:\\.|[^"\\])*)"|\\(.)|([^\s'"\\;&|<>]+)|(\s+)|(.)""", re.DOTALL)
 _ESCAPES = {"n": "\n", "t": "\t"}
@@ -33,7 +33,7 @@ _MIN_MEMORY = 6  # MiB, as in Docker
 MAX_MEMORY = 2**24  # MiB
 
 
-def read_settings(reader: Reader, service: Service) -> None:
+def read_settings(reader: ComposeReader, service: Service) -> None:
     """Check the keys of a service against the table, and read those that `_Settings` has a method for."""
     own = _Settings(reader, service)
     for key, part in reader.table(service.part, keys.SERVICE).items():
@@ -42,17 +42,17 @@ def read_settings(reader: Reader, service: Service) -> None:
                 _READERS[key](own, part)
 
 
-def tcp_ports(reader: Reader, service: Service) -> tuple[int, ...]:
+def tcp_ports(reader: ComposeReader, service: Service) -> tuple[int, ...]:
     """Return the TCP ports of a service: those of ``ports``, or else those of ``expose``."""
     return tcp_ports_in(service.ports) or list_exposed_ports(reader, service)
 
 
-def list_exposed_ports(reader: Reader, service: Service) -> tuple[int, ...]:
+def list_exposed_ports(reader: ComposeReader, service: Service) -> tuple[int, ...]:
     """Return the TCP ports of ``expose``."""
     return tcp_ports_in(_Settings(reader, service).listed(service.part.get("expose")))
 
 
-def read_extra_hosts(reader: Reader, part: Part) -> dict[str, list[str]]:
+def read_extra_hosts(reader: ComposeReader, part: SourceValue) -> dict[str, list[str]]:
     """Return the addresses of each name: from a mapping, or from a list of ``NAME=ADDRESS`` or ``NAME:ADDRESS``."""
     if isinstance(part.content, dict):
         pairs = [(name, reader.text(each)) for name, listed in part.content.items() for each in listed.items()]
@@ -118,7 +118,7 @@ def _split_command(text: str) -> list[str]:
 class _Settings:
     """Reads the keys of one service, each by the method of its name."""
 
-    def __init__(self, reader: Reader, service: Service) -> None:
+    def __init__(self, reader: ComposeReader, service: Service) -> None:
         self._reader = reader
         self._service = service
         self._text = reader.text
@@ -127,12 +127,12 @@ class _Settings:
         if value:
             self._service.settings[name] = value
 
-    def _set_sealable(self, part: Part, name: Sealed, setting: object, values: list[Value]) -> None:
+    def _set_sealable(self, part: SourceValue, name: Sealed, setting: object, values: list[InterpolatedValue]) -> None:
         self._service.settings[name] = setting
         if self._reader.sealed(part, self._service.name, name, together(values)):
             self._service.outline[name] = [each.written for each in values]
 
-    def _arguments(self, part: Part, name: Sealed) -> None:
+    def _arguments(self, part: SourceValue, name: Sealed) -> None:
         if isinstance(part.content, list):
             values = [self._reader.value(each) for each in part.content]
             self._set_sealable(part, name, [each.text for each in values], values)
@@ -140,17 +140,17 @@ class _Settings:
             value = self._reader.value(part)
             self._set_sealable(part, name, _split_command(value.text), [value])
 
-    def command(self, part: Part) -> None:
+    def command(self, part: SourceValue) -> None:
         self._arguments(part, "command")
 
-    def entrypoint(self, part: Part) -> None:
+    def entrypoint(self, part: SourceValue) -> None:
         self._arguments(part, "entrypoint")
 
-    def healthcheck(self, part: Part) -> None:
+    def healthcheck(self, part: SourceValue) -> None:
         table = self._reader.table(part, keys.HEALTHCHECK)
         check = dict[str, Any]()
-        test = table.pop("test", Part(None))
-        if self._reader.truth(table.pop("disable", Part(None))):
+        test = table.pop("test", SourceValue(None))
+        if self._reader.truth(table.pop("disable", SourceValue(None))):
             self._set("healthcheck", {"test": ["NONE"]})
             return
         for key, each in table.items():
@@ -164,54 +164,54 @@ class _Settings:
         if argv or check:
             self._set_sealable(test, "healthcheck", {"test": _test(argv), **check}, values)
 
-    def user(self, part: Part) -> None:
+    def user(self, part: SourceValue) -> None:
         user = self._text(part)
         if user == ":" or (user.endswith(":") and "$" in part.typed()):  # as from ${UID}:${GID}, which no shell exports
             user = user.removesuffix(":")
         self._set("user", user)
 
-    def group_add(self, part: Part) -> None:
+    def group_add(self, part: SourceValue) -> None:
         groups = [self._text(entry) for entry in part.items()]
         self._set("group_add", list(dict.fromkeys(filter(None, groups))))
 
-    def working_dir(self, part: Part) -> None:
+    def working_dir(self, part: SourceValue) -> None:
         self._set("working_dir", self._text(part))
 
-    def init(self, part: Part) -> None:
+    def init(self, part: SourceValue) -> None:
         self._set("init", self._reader.truth(part))
 
-    def tty(self, part: Part) -> None:
+    def tty(self, part: SourceValue) -> None:
         self._set("tty", self._reader.truth(part))
 
-    def stdin_open(self, part: Part) -> None:
+    def stdin_open(self, part: SourceValue) -> None:
         self._set("stdin_open", self._reader.truth(part))
 
-    def extra_hosts(self, part: Part) -> None:
+    def extra_hosts(self, part: SourceValue) -> None:
         hosts = read_extra_hosts(self._reader, part)
         self._set("extra_hosts", hosts)
         if any(HOST_ALIAS in addresses for addresses in hosts.values()):
             self._reader.note(part, f"{HOST_ALIAS} gets an address, but no app reaches the programs of its node")
 
-    def shm_size(self, part: Part) -> None:
+    def shm_size(self, part: SourceValue) -> None:
         self._set("shm_size", bytes_in(self._text(part) or "0"))
 
-    def stop_grace_period(self, part: Part) -> None:
+    def stop_grace_period(self, part: SourceValue) -> None:
         seconds = seconds_in(self._text(part) or "0s")
         if seconds > MAX_GRACE_PERIOD:
             self._reader.note(part, f"is cut to {MAX_GRACE_PERIOD // 60} minutes, the longest that a node waits")
         self._set("stop_grace_period", min(seconds, MAX_GRACE_PERIOD))
 
-    def stop_signal(self, part: Part) -> None:
+    def stop_signal(self, part: SourceValue) -> None:
         self._set("stop_signal", signal_in(self._text(part)))
 
-    def restart(self, part: Part) -> None:
+    def restart(self, part: SourceValue) -> None:
         word, _, attempts = self._text(part).lower().partition(":")
         if word and word not in _RESTARTS:
             raise part.error(f'"{brief(word, 40)}" is none of no, always, on-failure and unless-stopped')
         if word and not self._service.part.get("deploy").get("restart_policy").content:  # which wins, as in Compose
             self._set_policy(part, word, attempts)
 
-    def _restart_policy(self, policy: Part) -> None:
+    def _restart_policy(self, policy: SourceValue) -> None:
         condition = policy.get("condition")
         word = self._text(condition).lower()
         if word and word not in _RESTARTS:
@@ -219,13 +219,13 @@ class _Settings:
         if word:
             self._set_policy(condition, word, self._text(policy.get("max_attempts")))
 
-    def _set_policy(self, key: Part, word: str, attempts: str) -> None:
+    def _set_policy(self, key: SourceValue, word: str, attempts: str) -> None:
         self._service.restart_key = key
         self._set("restart", _RESTARTS[word])
         if word == "on-failure":
             self._set("max_restarts", whole_number(attempts or "0"))
 
-    def ports(self, part: Part) -> None:
+    def ports(self, part: SourceValue) -> None:
         self._service.ports = self.listed(part)
         if self._service.ports:
             note = part.problem("nothing becomes public: they answer in your network, at the container's own port")
@@ -233,7 +233,7 @@ class _Settings:
             way = f"up --publish {self._service.name}" if may_be_website else ""
             self._reader.project.notes.append(replace(note, next_step=way))
 
-    def listed(self, part: Part) -> list[str]:
+    def listed(self, part: SourceValue) -> list[str]:
         """Return the ports in a list, as ``80/tcp``."""
         ports = dict[str, None]()
         for each in part.items():
@@ -241,7 +241,7 @@ class _Settings:
                 ports |= dict.fromkeys(self._ports_of(each))
         return list(ports)
 
-    def _ports_of(self, part: Part) -> list[str]:
+    def _ports_of(self, part: SourceValue) -> list[str]:
         """Return the container ports. Host ports mean nothing on a node."""
         if isinstance(part.content, dict):
             self._reader.table(part, keys.PORT)
@@ -255,18 +255,18 @@ class _Settings:
         self._reader.spend(part, 10 * (last - first))
         return [f"{port}/{found[3] or 'tcp'}" for port in range(first, last + 1)]
 
-    def cpus(self, part: Part) -> None:
+    def cpus(self, part: SourceValue) -> None:
         if not _CORES.fullmatch(text := self._text(part) or "0"):
             raise part.error(f'"{brief(text, 40)}" is not a number of cores; examples: 2, 0.25')
         if millicores := ceil(Fraction(text) * 1000):  # Compose writes 0 for no limit
             set_millicores(self._service, max(millicores, _MIN_MILLICORES))
 
-    def mem_limit(self, part: Part) -> None:
+    def mem_limit(self, part: SourceValue) -> None:
         text = self._text(part)
         if text not in ("", "-1") and (size := bytes_in(text)):
             set_memory(self._service, ceil(size / 2**20))
 
-    def deploy(self, part: Part) -> None:
+    def deploy(self, part: SourceValue) -> None:
         table = self._reader.table
         table(part, keys.DEPLOY)
         resources = part.get("resources")
@@ -289,28 +289,28 @@ class _Settings:
             with self._reader.at(inner):
                 read(inner)
 
-    def scale(self, part: Part) -> None:
+    def scale(self, part: SourceValue) -> None:
         if (count := self._text(part)) == "0":
             raise part.error("is 0; to leave the service out, give it a profile, as in profiles: [off], and stop it")
         if count not in ("", "1"):
             raise part.error(keys.ONE_CONTAINER)
 
-    def privileged(self, part: Part) -> None:
+    def privileged(self, part: SourceValue) -> None:
         if self._reader.truth(part):
             raise part.error(keys.SHARED)
 
-    def ipc(self, part: Part) -> None:
+    def ipc(self, part: SourceValue) -> None:
         if self._text(part) not in ("", "private", "shareable"):
             raise part.error(f"{keys.SHARED}; for more shared memory, use shm_size")
 
-    def network_mode(self, part: Part) -> None:
+    def network_mode(self, part: SourceValue) -> None:
         mode = self._text(part)
         if mode == "host":
             raise part.error(f"{keys.SHARED}; without it, you still reach its ports")
         if mode not in ("", "bridge", "default"):
             raise part.error("is not supported; leave it out, and reach the others by their names, or use networks")
 
-    def platform(self, part: Part) -> None:
+    def platform(self, part: SourceValue) -> None:
         if (system := self._text(part).lower().partition("/")[0]) in ("windows", "darwin", "wasi"):
             raise part.error("nodes run Linux; use an image for it")
         if system:
@@ -327,6 +327,6 @@ def _test(argv: list[str]) -> list[str]:
     return argv
 
 
-_READERS: Mapping[str, Callable[[_Settings, Part], None]] = {
+_READERS: Mapping[str, Callable[[_Settings, SourceValue], None]] = {
     key: getattr(_Settings, key) for key in keys.SERVICE.taken if hasattr(_Settings, key)
 }

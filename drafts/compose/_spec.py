@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 from ...common.words import brief
 from ...errors import UP, Message, Problem
-from ...rules.hosting._signed_text import Sharing
+from ...rules.hosting._signed_text import SharedFolders
 from ..inputs._options import WrittenOptions
-from ..inputs._spec import LEAST_SIZE, Need, Spec, WorkloadSpec, describe_sealed
-from ._project import Project, Reading, Service, Volume
+from ..inputs._spec import LEAST_SIZE, LocalInput, Spec, WorkloadSpec, describe_sealed
+from ._project import LocalDependency, Project, Service, Volume
 
 
 def read_project_spec(project: Project) -> Spec:
@@ -18,7 +18,7 @@ def read_project_spec(project: Project) -> Spec:
         workloads=[*containers, *volumes],
         name=project.name,
         problems=list(_find_unpacked(project)),
-        sharing=None if project.share is None else Sharing(project.share),
+        sharing=None if project.share is None else SharedFolders(project.share),
         lists_names=project.lists_names,
         sealed=describe_sealed(project.shell_variables, project.files),
         locate=project.located,
@@ -61,6 +61,6 @@ def _read_volume(index: int, volume: Volume) -> WorkloadSpec:
     )
 
 
-def _read_need(reading: Reading) -> Need:
+def _read_need(reading: LocalDependency) -> LocalInput:
     label = f"{reading.field}.{reading.name}" if reading.name else reading.field
-    return Need(label, reading.written, reading.given, reading.unset, reading.refusal)
+    return LocalInput(label, reading.written, reading.given, reading.unset, reading.refusal)

@@ -22,12 +22,12 @@ _DEPENDENCIES = re.compile(r"services\..+\.depends_on")
 _BUILD = re.compile(r"services\.[^.]+\.build")
 _LISTED = re.compile(r"services\..+\.(env_file|tmpfs|dns|dns_opt|dns_search)")
 
-type Content = "str | list[Part] | dict[str, Part] | None"
+type Content = "str | list[SourceValue] | dict[str, SourceValue] | None"
 
 
 @dataclass(frozen=True, slots=True)
-class Part:
-    """A value of a file or of a command-line flag, before interpolation."""
+class SourceValue:
+    """A value of a Compose file or of a flag, with its path and line, before interpolation."""
 
     content: Content
     path: str = ""
@@ -43,24 +43,24 @@ class Part:
         """Return an exception about this value."""
         return InputError.of([self.problem(message)])
 
-    def get(self, key: str) -> Part:
+    def get(self, key: str) -> SourceValue:
         """Return a field. One that is missing has no content, and the line of this part."""
         found = self.content.get(key) if isinstance(self.content, dict) else None
-        return found or Part(None, f"{self.path}.{key}".removeprefix("."), self.source, self.line)
+        return found or SourceValue(None, f"{self.path}.{key}".removeprefix("."), self.source, self.line)
 
-    def fields(self) -> dict[str, Part]:
+    def fields(self) -> dict[str, SourceValue]:
         """Return the fields of a mapping."""
         if self.content and not isinstance(self.content, dict):
             raise self.error("must have names with values, each as name: value, with a space after the colon")
         return self.content if isinstance(self.content, dict) else {}
 
-    def items(self) -> list[Part]:
+    def items(self) -> list[SourceValue]:
         """Return the entries of a list. A single string counts as a list of one."""
         if self.content and isinstance(self.content, dict):
             raise self.error("must be a list, with a dash before each entry")
         return self.content if isinstance(self.content, list) else [self] if self.content else []
 
-    def named(self) -> dict[str, Part]:
+    def named(self) -> dict[str, SourceValue]:
         """Return the fields of a mapping, or of a list of ``NAME`` and ``NAME=VALUE``."""
         if isinstance(self.content, dict):
             return self.content
@@ -76,38 +76,40 @@ class Part:
         return self.content or ""
 
 
-def read_tree(text: str, source: str, max_values: int = MAX_VALUES) -> Part:
+def read_tree(text: str, source: str, max_values: int = MAX_VALUES) -> SourceValue:
     """Read a file. One that is too large or too deep is refused at once."""
     if len(text) > MAX_FILE_SIZE:
-        raise Part(None, source=source).error(
+        raise SourceValue(None, source=source).error(
             f"is larger than {MAX_FILE_SIZE // 1024} KiB, the maximum for a Compose file"
         )
     read = read_yaml(re.sub("\r\n?", "\n", text.removeprefix("\ufeff")), source, _TAGS, max_values)
     return _part(read, read.data, "", 0)
 
 
-def _part(text: OrderText, data: object, path: str, depth: int) -> Part:
+def _part(text: OrderText, data: object, path: str, depth: int) -> SourceValue:
     content: Content
     if depth > _MAX_DEPTH:
-        raise Part(None, "", text.source, text.line(path)).error(f"is nested more than {_MAX_DEPTH} levels deep")
+        raise SourceValue(None, "", text.source, text.line(path)).error(f"is nested more than {_MAX_DEPTH} levels deep")
     if isinstance(data, dict):
         if any(map(NOT_TEXT.search, data)):
-            raise Part(None, "", text.source, text.line(path)).error("has a key with an escape that is no character")
+            raise SourceValue(None, "", text.source, text.line(path)).error(
+                "has a key with an escape that is no character"
+            )
         content = {key: _part(text, each, f"{path}.{key}" if path else key, depth + 1) for key, each in data.items()}
     elif isinstance(data, list):
         content = [_part(text, each, f"{path}[{index}]", depth + 1) for index, each in enumerate(data)]
     else:
         content = None if data is None else str(data)
-    return Part(content, path, text.source, text.line(path), text.tag(path))
+    return SourceValue(content, path, text.source, text.line(path), text.tag(path))
 
 
-def merged(base: Part, override: Part) -> Part:
+def merged(base: SourceValue, override: SourceValue) -> SourceValue:
     """Return a part with its override, by Docker's rules: mappings are merged, lists are joined, all else replaced.
 
     A key without a value changes nothing, except for commands and variables.
     """
     if override.tag == "!override" or _REPLACED.fullmatch(base.path):
-        return merged(Part(None), replace(override, tag=""))
+        return merged(SourceValue(None), replace(override, tag=""))
     if _NAMED.fullmatch(base.path):
         base, override = (replace(each, content=each.named()) for each in (base, override))
     elif _DEPENDENCIES.fullmatch(base.path):
@@ -121,7 +123,7 @@ def merged(base: Part, override: Part) -> Part:
     if isinstance(override.content, dict):
         fields = dict(base.content) if isinstance(base.content, dict) else {}
         for key, each in override.content.items():
-            fields[key] = merged(fields.get(key, Part(None)), each)
+            fields[key] = merged(fields.get(key, SourceValue(None)), each)
         kept = {key: each for key, each in fields.items() if override.get(key).tag != "!reset"}
         return replace(base if base.content else override, content=kept)
     if isinstance(base.content, list) and isinstance(override.content, list):
@@ -132,7 +134,7 @@ def merged(base: Part, override: Part) -> Part:
     return base if is_empty else override
 
 
-def _spell_out_dependencies(listed: Part) -> Part:
+def _spell_out_dependencies(listed: SourceValue) -> SourceValue:
     """Return ``depends_on`` as a mapping. A name in a list stands for the defaults, which replace earlier values."""
     if isinstance(listed.content, dict):
         return listed
@@ -144,7 +146,7 @@ def _spell_out_dependencies(listed: Part) -> Part:
     return replace(listed, content=content)
 
 
-def _spell_out_build(build: Part) -> Part:
+def _spell_out_build(build: SourceValue) -> SourceValue:
     if not isinstance(build.content, str):
         return build
     return replace(build, content={"context": replace(build, path=f"{build.path}.context")})

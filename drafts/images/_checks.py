@@ -20,11 +20,11 @@ from ..inputs._defaults import DATA
 from ..inputs._options import WrittenOptions
 
 if TYPE_CHECKING:
-    from ._registry import Answer
+    from ._registry import RegistryResponse
 
 
 @dataclass(frozen=True)
-class Logins:
+class RegistryLogins:
     """The customer's logins at registries."""
 
     given: Mapping[str, RegistryLogin] = field(default_factory=dict)  # by registry, those that are always sent
@@ -35,7 +35,7 @@ class Logins:
 class StoredLogins:
     """Looks up each image's stored login once, and remembers why one cannot be used."""
 
-    def __init__(self, logins: Logins) -> None:
+    def __init__(self, logins: RegistryLogins) -> None:
         self._logins = logins
         self._found: dict[str, RegistryLogin | None] = {}
         self.failures: dict[str, str] = {}  # by image
@@ -50,7 +50,7 @@ class StoredLogins:
         return self._found[image]
 
 
-class Checked(NamedTuple):
+class ImageCheckResult(NamedTuple):
     """The result of `check_images`."""
 
     logins: dict[int, RegistryLogin]  # those to send, by container index
@@ -62,17 +62,17 @@ def check_images(
     manager: Manager,
     containers: Sequence[Mapping[str, Any]],
     options: Mapping[tuple[str, int], WrittenOptions],
-    logins: Logins,
+    logins: RegistryLogins,
     *,
     asks: bool,
     is_own: Callable[[], bool] = lambda: False,
-) -> Checked:
+) -> ImageCheckResult:
     """Check the images of containers. Registries are only contacted if ``asks``; a timeout is not an error.
 
     A stored login can often push, so it is sent only if the file says so. The customer's own nodes, which ``is_own``
-    tells, also get it for an image that cannot be pulled without it, unless she has built that.
+    tells, also get it for an image that cannot be pulled without it, unless that was built here.
     """
-    checked = Checked({}, [], [])
+    checked = ImageCheckResult({}, [], [])
     images = {at: each["flist"] for at, each in enumerate(containers) if image_form(each["flist"]) == "docker"}
     stored = StoredLogins(logins)
     free = set[int]()
@@ -106,8 +106,8 @@ def check_images(
 
 
 def _try_stored_logins(
-    images: Mapping[int, str], stored: StoredLogins, checked: Checked, is_own: Callable[[], bool]
-) -> dict[int, Answer]:
+    images: Mapping[int, str], stored: StoredLogins, checked: ImageCheckResult, is_own: Callable[[], bool]
+) -> dict[int, RegistryResponse]:
     """Ask again for private images, and return the better answers. Add each login that works, or ask for it."""
     logins = {at: login for at, image in images.items() if (login := stored.find(image))}
     answers = _ask({at: (images[at], login) for at, login in logins.items()})
@@ -123,7 +123,7 @@ class ImageSettings:
     """Looks up the settings of containers' images, each once. Registries are only contacted if ``asks``."""
 
     def __init__(
-        self, manager: Manager, logins: Logins, *, asks: bool, saved: Mapping[str, SavedImage] | None = None
+        self, manager: Manager, logins: RegistryLogins, *, asks: bool, saved: Mapping[str, SavedImage] | None = None
     ) -> None:
         self._saved = saved or {}
         self._manager = manager
@@ -150,7 +150,7 @@ class ImageSettings:
         running = ask_about(f"{image}@{digest}", self._logins)
         return running is not None and running.outcome != "denied" and running.parts != latest.parts
 
-    def _find_settings(self, image: str, node_id: str) -> Answer | SavedImage | None:
+    def _find_settings(self, image: str, node_id: str) -> RegistryResponse | SavedImage | None:
         if image in self._saved:
             return self._saved[image]
         if not (self._asks and image_form(image) == "docker"):
@@ -160,7 +160,7 @@ class ImageSettings:
         return ask_about(image, self._logins, with_config=True)
 
 
-def ask_about(image: str, logins: Logins, *, with_config: bool = False) -> Answer | None:
+def ask_about(image: str, logins: RegistryLogins, *, with_config: bool = False) -> RegistryResponse | None:
     """Return what its registry says of an image, if need be with a stored login; None if it does not answer."""
     answer = _ask({0: (image, logins.given.get(registry_of(image)))}, with_config=with_config).get(0)
     if answer and answer.outcome == "denied" and (login := StoredLogins(logins).find(image)):
@@ -181,17 +181,19 @@ def _pulling_nodes(manager: Manager, containers: Mapping[int, Mapping[str, Any]]
     }
 
 
-def _ask(wanted: Mapping[int, tuple[str, RegistryLogin | None]], *, with_config: bool = False) -> dict[int, Answer]:
+def _ask(
+    wanted: Mapping[int, tuple[str, RegistryLogin | None]], *, with_config: bool = False
+) -> dict[int, RegistryResponse]:
     if not wanted:
         return {}
-    from ._registry import Question, ask  # slow to load
+    from ._registry import ImageQuery, ask  # slow to load
 
-    questions = {at: Question(*each, with_config) for at, each in wanted.items()}
+    questions = {at: ImageQuery(*each, with_config) for at, each in wanted.items()}
     answers = ask(questions.values())
     return {at: answers[question] for at, question in questions.items() if question in answers}
 
 
-def _list_private_builds(images: Mapping[int, str], answers: Mapping[int, Answer]) -> set[int]:
+def _list_private_builds(images: Mapping[int, str], answers: Mapping[int, RegistryResponse]) -> set[int]:
     return {at for at, answer in answers.items() if answer.outcome == "denied" and read_fingerprint(images[at])}
 
 
@@ -205,7 +207,7 @@ def _ask_for_token(index: int, image: str, is_own: Callable[[], bool]) -> Proble
     return Problem(message, f"{DATA}.containers[{index}].flist")
 
 
-def _warnings(image: str, answer: Answer, *, has_login: bool) -> Iterator[str]:
+def _warnings(image: str, answer: RegistryResponse, *, has_login: bool) -> Iterator[str]:
     registry = registry_of(image)
     name = image.removeprefix("docker://")
     if answer.outcome == "missing":
@@ -221,7 +223,7 @@ def _warnings(image: str, answer: Answer, *, has_login: bool) -> Iterator[str]:
         )
 
 
-def _architecture_mismatch(answer: Answer, node: FoundNode) -> str:
+def _architecture_mismatch(answer: RegistryResponse, node: FoundNode) -> str:
     """Return why a node cannot run an image; empty if it can, or if that is not known."""
     if not answer.platforms or answer.platforms.intersection(list_platforms(node.architecture, node.features)):
         return ""

@@ -12,7 +12,7 @@ from typing import Any, Literal, NamedTuple
 from urllib.parse import urlsplit
 from urllib.request import getproxies
 
-from ...client.image_registry import RegistryError, Repository, api_origin
+from ...client.image_registry import ImageRepository, RegistryError, api_origin
 from ...common.platforms import name_platform
 from ...rules import IMAGE_NAME, RegistryLogin, registry_of
 from ..inputs._site_syntax import tcp_ports_in
@@ -22,7 +22,7 @@ DNS_TIMEOUT = 1.0
 RESPONSE_TIMEOUT = 10.0
 
 
-class Question(NamedTuple):
+class ImageQuery(NamedTuple):
     """An image by its full address, and the login to ask with."""
 
     image: str
@@ -30,7 +30,7 @@ class Question(NamedTuple):
     with_config: bool = False  # for its ports and folders, which can take two more requests
 
 
-class Answer(NamedTuple):
+class RegistryResponse(NamedTuple):
     """A registry's answer. Most registries also say ``denied`` for a repository that does not exist."""
 
     outcome: Literal["found", "missing", "denied"]
@@ -40,7 +40,7 @@ class Answer(NamedTuple):
     parts: frozenset[str] = frozenset()  # the digests in its manifest: of each architecture, or of its settings
 
 
-def ask(questions: Iterable[Question]) -> dict[Question, Answer]:
+def ask(questions: Iterable[ImageQuery]) -> dict[ImageQuery, RegistryResponse]:
     """Ask all registries at once. A question has no answer if its registry is slow, unreachable or unclear."""
     hosts = {question: urlsplit(_origin(question)).hostname or "" for question in questions}
     known = _within(DNS_TIMEOUT, _resolves, hosts.values())
@@ -68,39 +68,39 @@ def _resolves(host: str) -> object:
     return "https" in getproxies() or socket.getaddrinfo(host, None)  # a proxy resolves names itself
 
 
-def _origin(question: Question) -> str:
+def _origin(question: ImageQuery) -> str:
     return api_origin(registry_of(question.image))
 
 
-def _answer(question: Question) -> Answer:
+def _answer(question: ImageQuery) -> RegistryResponse:
     name = IMAGE_NAME.fullmatch(question.image.removeprefix("docker://"))
     if name is None:
         raise ValueError(question.image)
     tag, _, digest = name["version"].partition("@")
-    with closing(Repository(_origin(question), name["path"], question.login)) as repository:
+    with closing(ImageRepository(_origin(question), name["path"], question.login)) as repository:
         return _look_up(repository, digest or tag.removeprefix(":") or "latest", with_config=question.with_config)
 
 
-def _look_up(repository: Repository, version: str, *, with_config: bool) -> Answer:
+def _look_up(repository: ImageRepository, version: str, *, with_config: bool) -> RegistryResponse:
     try:
         manifest = repository.read(f"manifests/{version}")
     except RegistryError as error:
         if error.status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
-            return Answer("denied")
+            return RegistryResponse("denied")
         if error.status == HTTPStatus.NOT_FOUND:
-            return Answer("missing")
+            return RegistryResponse("missing")
         raise
     platforms = _read_platforms(repository, manifest)
     entries = manifest.get("manifests") or [manifest.get("config", {})]
     parts = frozenset(entry["digest"] for entry in entries if "digest" in entry)
     if not with_config:
-        return Answer("found", platforms, parts=parts)
+        return RegistryResponse("found", platforms, parts=parts)
     config = _read_config(repository, manifest)
     folders = tuple(posixpath.normpath(f"/{path.lstrip('/')}") for path in config.get("Volumes") or ())
-    return Answer("found", platforms, tcp_ports_in(config.get("ExposedPorts") or ()), folders, parts)
+    return RegistryResponse("found", platforms, tcp_ports_in(config.get("ExposedPorts") or ()), folders, parts)
 
 
-def _read_platforms(repository: Repository, manifest: Mapping[str, Any]) -> frozenset[str]:
+def _read_platforms(repository: ImageRepository, manifest: Mapping[str, Any]) -> frozenset[str]:
     """Return the platforms for Linux that an index lists, or else the architecture in the settings of the image."""
     entries = [each.get("platform", {}) for each in manifest.get("manifests", ())]
     if "config" in manifest:
@@ -113,7 +113,7 @@ def _read_platforms(repository: Repository, manifest: Mapping[str, Any]) -> froz
     )
 
 
-def _read_config(repository: Repository, manifest: Mapping[str, Any]) -> Mapping[str, Any]:
+def _read_config(repository: ImageRepository, manifest: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the settings of an image. For a multi-architecture image, use the first one for Linux."""
     for each in manifest.get("manifests", ()):
         if each.get("platform", {}).get("os") == "linux":

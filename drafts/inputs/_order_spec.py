@@ -11,7 +11,7 @@ from ...rules import SEALABLE, File, WorkloadOptions, read_options, unseal_optio
 from ._defaults import DATA, KINDS, SECRET_FIELDS
 from ._options import ReadFile, WrittenOptions, read_written_options
 from ._order_file import OrderFile
-from ._spec import Need, Spec, WorkloadSpec, describe_sealed
+from ._spec import LocalInput, Spec, WorkloadSpec, describe_sealed
 from ._types import Fields
 from ._variables import interpolate, variables_in
 
@@ -80,7 +80,7 @@ class _Reader:
             needs=needs,
         )
 
-    def _read_secrets(self, kind: str, completed: Fields, path: str) -> tuple[dict[str, str | None], list[Need]]:
+    def _read_secrets(self, kind: str, completed: Fields, path: str) -> tuple[dict[str, str | None], list[LocalInput]]:
         """Return the plaintexts of the secret fields that use variables. The others are sealed already."""
         secrets = dict[str, str | None]()
         needs = []
@@ -99,7 +99,7 @@ class _Reader:
 
     def _read_options(
         self, typed: Mapping[str, Any], completed: Fields, path: str
-    ) -> tuple[WrittenOptions, list[Need]]:
+    ) -> tuple[WrittenOptions, list[LocalInput]]:
         missing = set[str]()
 
         def read_file(name: str) -> File:
@@ -114,7 +114,9 @@ class _Reader:
         sealable = [name for name in SEALABLE if name in typed and name != "files"]
         candidates = [self._make_need(name, str(typed[name])) for name in sealable]
         files = typed["files"] if isinstance(typed.get("files"), Mapping) else {}
-        candidates += [Need(f"files.{at}", name, {}, (name,)) for at, name in files.items() if str(name) in missing]
+        candidates += [
+            LocalInput(f"files.{at}", name, {}, (name,)) for at, name in files.items() if str(name) in missing
+        ]
         needs = []
         for need in candidates:
             if need.given or need.unset:
@@ -126,10 +128,10 @@ class _Reader:
         self.used_files += options.files
         return options, needs
 
-    def _make_need(self, label: str, written: str) -> Need:
+    def _make_need(self, label: str, written: str) -> LocalInput:
         names = dict.fromkeys(variables_in(written))
         given = {name: self.variables[name] for name in names if name in self.variables}
-        return Need(label, written, given, tuple(name for name in names if name not in given))
+        return LocalInput(label, written, given, tuple(name for name in names if name not in given))
 
 
 def _list_secret_fields(kind: str, workload: Fields, path: str) -> Iterator[tuple[str, str, str]]:

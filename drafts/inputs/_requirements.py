@@ -19,7 +19,7 @@ _OCI = "docker://"
 _SSH_KEY = re.compile(r"(ssh|ecdsa|sk)-\S+ [A-Za-z0-9+/=]+( |$)")
 
 
-class Part(NamedTuple):
+class WorkloadGroup(NamedTuple):
     """Workloads that have to be on one node."""
 
     resources: Resources  # without the disks below
@@ -29,7 +29,7 @@ class Part(NamedTuple):
 
 
 @dataclass(kw_only=True)
-class Container:
+class ContainerRequirements:
     """A container with its volumes."""
 
     image: str = ""  # its full address; an empty one stands for any
@@ -46,7 +46,7 @@ class Container:
 class Requirements:
     """The workloads that a customer asks for, and constraints on their nodes. Storage is in GiB."""
 
-    containers: Sequence[Container] = ()
+    containers: Sequence[ContainerRequirements] = ()
     disks: Sequence[int] = ()  # volumes that no container mounts
     zdbs: Sequence[int] = ()  # 0-db namespaces
     machines: int = 0  # how many kubernetes machines; the first one is the master

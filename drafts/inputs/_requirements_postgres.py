@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from urllib.parse import quote
 
 from ._known_images import look_up_image
-from ._requirements import Container, image_address
+from ._requirements import ContainerRequirements, image_address
 
 _USER = "app"  # also the name of its database
 # While it creates its database, it answers on its socket, but not yet over TCP.
@@ -20,10 +20,10 @@ class Postgres:
     name: str  # of its container, by which the others reach it
     password: str = field(repr=False)
 
-    def make_container(self, size: int) -> Container:
+    def make_container(self, size: int) -> ContainerRequirements:
         """Return its container, with a volume of ``size`` GiB."""
         image = image_address(self.IMAGE)
-        return Container(
+        return ContainerRequirements(
             image=image,
             cpu=0.5,
             environment={"POSTGRES_USER": _USER},

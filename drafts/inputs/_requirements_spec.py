@@ -6,7 +6,7 @@ from math import ceil
 from secrets import token_hex, token_urlsafe
 
 from ._options import WrittenOptions
-from ._requirements import Container, Requirements
+from ._requirements import ContainerRequirements, Requirements
 from ._spec import Spec, WorkloadSpec
 from ._types import Fields
 
@@ -35,7 +35,9 @@ def read_requirements_spec(requirements: Requirements) -> Spec:
     return Spec(workloads=[*containers, *volumes, *zdbs, *machines], omits_unsealable=True)
 
 
-def _read_container(container: Container, index: int, group: int, mounts: list[dict[str, str]]) -> WorkloadSpec:
+def _read_container(
+    container: ContainerRequirements, index: int, group: int, mounts: list[dict[str, str]]
+) -> WorkloadSpec:
     fields: Fields = {
         "node_id": "",
         "flist": container.image,

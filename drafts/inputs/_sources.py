@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from ..building._key_files import KeyDetector
 from ..building._saved import SavedImage
-from ..images._checks import Logins
+from ..images._checks import RegistryLogins
 from ._options import ReadFile, no_files
 from ._requirements import Requirements
 
@@ -16,10 +16,10 @@ class Sources:
 
     variables: Mapping[str, str] = field(default_factory=dict)  # for ``${NAME}``
     read_file: ReadFile = no_files
-    logins: Logins = field(default_factory=Logins)
+    logins: RegistryLogins = field(default_factory=RegistryLogins)
     asks_registries: bool = False  # whether this computer may ask the registries of the images
     saved: Mapping[str, SavedImage] = field(default_factory=dict)  # the images to upload, by address
     customer: Callable[[], int] = lambda: 0  # returns the customer, if the file names none
     requirements: Requirements = field(default_factory=Requirements)  # node, gateway and network, if the file has none
     key_detector: KeyDetector = field(default_factory=KeyDetector)
-    digest_key: bytes = field(default=b"", repr=False)  # from her browser, for the digests of sealed values
+    digest_key: bytes = field(default=b"", repr=False)  # from a browser, for the digests of sealed values

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from ...errors import InputError, Problem
 from ...models.documents import Data
-from ...rules.hosting._signed_text import Sharing
+from ...rules.hosting._signed_text import SharedFolders
 from ...schema import Registry
 from ._defaults import DATA, fill_defaults
 from ._options import WrittenOptions
@@ -25,7 +25,7 @@ LEAST_SIZE = "least_size"
 """Among what is stated of a volume, this says that it keeps a larger size."""
 
 
-class Need(NamedTuple):
+class LocalInput(NamedTuple):
     """A part of a container that depends on a variable or a file, which another computer may lack."""
 
     label: str  # as in the option ``secrets``; or ``image``, or ``env_file``
@@ -58,7 +58,7 @@ class WorkloadSpec:
     stated: Collection[str] = ()
     options: WrittenOptions = field(default_factory=WrittenOptions, repr=False)
     secrets: Mapping[str, str | None] = field(default_factory=dict, repr=False)
-    needs: Sequence[Need] = field(default=(), repr=False)
+    needs: Sequence[LocalInput] = field(default=(), repr=False)
     group: int = 0
     is_worker: bool = False
 
@@ -75,7 +75,7 @@ class WorkloadSpec:
 
 @dataclass(frozen=True, kw_only=True)
 class Spec:
-    """An order as its customer wrote it: nothing is placed, checked with a server, or sealed.
+    """An order as its customer wrote it: nothing is placed, checked with a server, or sealed yet.
 
     Attributes:
         workloads: in the order in which they get their ids.
@@ -99,7 +99,7 @@ class Spec:
     customer_tid: int = 0
     metadata: str = ""
     replaces: int = 0
-    sharing: Sharing | None = None
+    sharing: SharedFolders | None = None
     listed_options: Sequence[object] = ()
     lists_names: bool = False
     omits_unsealable: bool = False

@@ -30,7 +30,7 @@ _MERGE = "tag:yaml.org,2002:merge"
 
 
 class OrderText(NamedTuple):
-    """The content of a file."""
+    """The parsed content of an order file, with the line of each field."""
 
     data: Any  # the content as plain data. YAML scalars are strings, as they were typed, or None
     source: str  # the name of the file, for messages

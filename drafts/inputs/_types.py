@@ -47,7 +47,9 @@ class _ExtraFields(HeadingFields, total=False):
     awaits_data: bool
     needs_snapshot: int  # the revision that must not go on without a snapshot
     delete_logs: list[str]  # the logs of databases that this revision may delete
-    share: Sequence[str]  # as in `Sharing`. A revision that leaves out this field or the next keeps the current value.
+    share: Sequence[
+        str
+    ]  # as in `SharedFolders`. A revision that leaves out this field or the next keeps the current value.
     missing_folders: Mapping[str, Mapping[str, str]]
 
 

@@ -12,7 +12,7 @@ from ..inputs._requirements import Requirements
 from ..inputs._types import Fields
 from ._gateways import Gateways
 from ._network import Network, make_network, sealed
-from ._sites import Defaults, publish
+from ._sites import SiteDefaults, publish
 
 
 def connect(
@@ -21,7 +21,7 @@ def connect(
     node_ids: Sequence[str],
     containers: Sequence[Fields],
     requirements: Requirements,
-    defaults: Defaults,
+    defaults: SiteDefaults,
 ) -> tuple[Network, list[str]]:
     """Create a network over some nodes and the gateways they need, and resolve the public names of its containers.
 

@@ -18,7 +18,7 @@ from ..inputs._spec import Spec
 Apps = Iterable[tuple[Reservation, Status]]
 
 
-class Member(NamedTuple):
+class PlacedService(NamedTuple):
     """A service on its node."""
 
     node_id: str
@@ -28,17 +28,19 @@ class Member(NamedTuple):
     project: str = ""  # the name of its app alone
 
 
-def list_members(reservation: Reservation, status: Status) -> list[Member]:
+def list_members(reservation: Reservation, status: Status) -> list[PlacedService]:
     """Return the services of an app that have open ports or shared networks, as they run."""
     label = AppLabel.make(reservation, status).with_name
     return [
-        Member(workload.node_id, read_reach(workload), label, has_failed=workload.phase == "error", project=status.name)
+        PlacedService(
+            workload.node_id, read_reach(workload), label, has_failed=workload.phase == "error", project=status.name
+        )
         for workload in status.workloads
         if (workload.open_ports or workload.shared_networks) and not workload.ended and workload.status != "lost"
     ]
 
 
-def list_neighbours(apps: Apps, name: str, reservation_id: int = 0) -> list[Member]:
+def list_neighbours(apps: Apps, name: str, reservation_id: int = 0) -> list[PlacedService]:
     """Return those services of all other apps. Of the two reservations of a move, the idle one does not count."""
     neighbours = []
     for reservation, status in apps:
@@ -66,7 +68,7 @@ def narrow_nodes(manager: Manager, tid: int, spec: Spec, apps: Apps, requirement
 
 
 def find_meeting_node(
-    manager: Manager, networks: Collection[str], neighbours: Iterable[Member], requirements: Requirements
+    manager: Manager, networks: Collection[str], neighbours: Iterable[PlacedService], requirements: Requirements
 ) -> str:
     """Return the allowed node that has the most of some networks; empty if none has any."""
     places = {(member.node_id, network) for member in neighbours for network in member.options.shared_networks}

@@ -11,20 +11,20 @@ from ...models.documents import Data
 from ...models.manager import Manager
 from ...models.replies import FoundNode
 from ..fields import DataFields
-from ..inputs._requirements import Part, Requirements
+from ..inputs._requirements import Requirements, WorkloadGroup
 from ..inputs._spec import Spec, WorkloadSpec
 from ..inputs._types import Fields
 from ._connect import connect
 from ._gateways import Gateways
 from ._needs import DISK_TYPES, IN_NETWORKS, KINDS, is_outside, lacks_node, list_unplaced, sum_needs, takes_any_disk
-from ._nodes import Placement, choose_nodes, place_on, placement_remarks
-from ._sites import Defaults, publish
+from ._nodes import GroupPlacement, choose_nodes, place_on, placement_remarks
+from ._sites import SiteDefaults, publish
 
 _MAX_ADDRESSES = 253  # those of a node's /24, without its own
 _FIXED_NETWORK = "the networks of this file; add it there, or leave out networks, so that one is made"
 
 
-class Placed(NamedTuple):
+class PlacedOrder(NamedTuple):
     """The data of a `Spec` with its nodes, its network and its public names."""
 
     data: Fields
@@ -45,8 +45,8 @@ def lacks_network(spec: Spec) -> bool:
 
 
 def place_workloads(
-    manager: Manager, tid: int, spec: Spec, model: Data, requirements: Requirements, defaults: Defaults
-) -> Placed:
+    manager: Manager, tid: int, spec: Spec, model: Data, requirements: Requirements, defaults: SiteDefaults
+) -> PlacedOrder:
     """Fill in the nodes, the network and the public names that a spec leaves out.
 
     ``model`` is its data with the defaults. The workloads in ``requirements`` are ignored.
@@ -59,18 +59,18 @@ def place_workloads(
     if not lacks_network(spec):
         members = [resource.node_id for network in model.networks for resource in network.network_resources]
         publish(containers, Gateways(manager, members, requirements.gateway, _FIXED_NETWORK), defaults)
-        return Placed(data, "", remarks)
+        return PlacedOrder(data, "", remarks)
     spread = [placement.node.node_id for placement in placements] if len(placements) > 1 else []
     outside = [workload.get_fields(data) for workload in spec.select(*IN_NETWORKS) if is_outside(workload)]
     node_ids = _list_known_nodes(manager, [*spread, *(workload.get("node_id") for workload in outside)])
     if not node_ids:
         for container in containers:
             container.pop("publish", None)
-        return Placed(data, "", remarks)
+        return PlacedOrder(data, "", remarks)
     _check_addresses(spec, data)
     network, more = connect(manager, tid, node_ids, containers, requirements, defaults)
     data["networks"] = [network.fields]  # it comes last, so that the other workloads keep their ids
-    return Placed(data, network.access, [*remarks, *more])
+    return PlacedOrder(data, network.access, [*remarks, *more])
 
 
 def choose_node(manager: Manager, spec: Spec, model: Data, requirements: Requirements) -> FoundNode:
@@ -87,7 +87,7 @@ def members_in(whole: DataFields) -> list[str]:
 
 def _put_on_nodes(
     manager: Manager, data: Fields, spec: Spec, model: Data, requirements: Requirements
-) -> list[Placement]:
+) -> list[GroupPlacement]:
     """Give each group of workloads a node: a requested one, the only one that the spec names, or the best.
 
     If the spec names several nodes, nothing is chosen, and the registration reports the missing ``node_id``.
@@ -112,10 +112,10 @@ def _put_on_nodes(
     return placements
 
 
-def _choose_nodes(manager: Manager, requirements: Requirements, parts: Sequence[Part]) -> list[Placement]:
+def _choose_nodes(manager: Manager, requirements: Requirements, parts: Sequence[WorkloadGroup]) -> list[GroupPlacement]:
     """Choose nodes with the first set of preferred features that some have, or else with the required ones alone."""
 
-    def choose(preferred: frozenset[str]) -> list[Placement]:
+    def choose(preferred: frozenset[str]) -> list[GroupPlacement]:
         features = requirements.features | preferred
         return choose_nodes(manager, requirements, [part._replace(needs=part.needs | features) for part in parts])
 

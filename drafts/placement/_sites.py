@@ -28,7 +28,7 @@ _TLS_PORTS = (443, 8443)  # a gateway speaks plain HTTP to containers
 _MAX_LISTED = 8
 
 
-class Defaults(NamedTuple):
+class SiteDefaults(NamedTuple):
     """The defaults for the name and the port of a site."""
 
     name: str  # of the reservation
@@ -43,7 +43,7 @@ class DnsRecord(NamedTuple):
     value: str  # empty for an address that is not known: it is that of the site's ``cname``
 
 
-class Route(NamedTuple):
+class NetworkRoute(NamedTuple):
     """How a new network over some nodes would be reached."""
 
     gateways: list[str]  # their node ids
@@ -52,7 +52,7 @@ class Route(NamedTuple):
     is_reachable: bool  # from the internet
 
 
-def route_of(manager: Manager, node_ids: Sequence[str], requested: str, names: Iterable[Publication]) -> Route:
+def route_of(manager: Manager, node_ids: Sequence[str], requested: str, names: Iterable[Publication]) -> NetworkRoute:
     """Predict the gateways that a draft would choose. ``requested`` is as `Requirements.gateway`.
 
     Raises:
@@ -65,13 +65,13 @@ def route_of(manager: Manager, node_ids: Sequence[str], requested: str, names: I
     used = [*gateways.used]
     with suppress(InputError):
         domain = gateways.domain_of(gateways.for_name("", ""))
-    return Route(used, chosen, domain, is_public or bool(used))
+    return NetworkRoute(used, chosen, domain, is_public or bool(used))
 
 
 def publish(
     containers: Sequence[Fields],
     gateways: Gateways,
-    defaults: Defaults,
+    defaults: SiteDefaults,
     present: Sequence[Site] = (),
     *,
     keeps_present: bool = True,

@@ -14,7 +14,7 @@ from ...errors import Conflict
 from ...models.documents import Data
 from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, Revision
-from ...rules.hosting._signed_text import Sharing, read_awaits_data, read_down, read_sharing
+from ...rules.hosting._signed_text import SharedFolders, read_awaits_data, read_down, read_sharing
 from ...rules.reservation._reports import list_pooled_ids
 from ...rules.status._workloads import refine_status
 from ...rules.validation._moving_in import NOT_FILLED
@@ -128,7 +128,7 @@ class Version:
         return msgspec.convert(self.backup.options, rules.WorkloadOptions)
 
     @property
-    def restore(self) -> rules.Restore | None:
+    def restore(self) -> rules.RestoreRequest | None:
         """The last restore that was asked for, if it still names one."""
         return self.backup_options.restore
 
@@ -148,7 +148,7 @@ class Version:
         return rules.read_kept(self.text)
 
     @cached_property
-    def sharing(self) -> Sharing:
+    def sharing(self) -> SharedFolders:
         """The folders of the customer's server that she shares, and those that it lacks."""
         return read_sharing(self.text)
 

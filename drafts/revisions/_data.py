@@ -19,7 +19,7 @@ from ...rules.validation._common_files import refuse_new_rivals
 from ...schema import to_dict
 from ..placement._nodes import features_of
 from ._base import data_in
-from ._data_plan import DataChange, Revising, list_images_to_inspect, plan_data
+from ._data_plan import DataChange, RevisionComparison, list_images_to_inspect, plan_data
 from ._password_warnings import warn_of_passwords
 from ._propose import Change
 from ._running import add_running
@@ -48,7 +48,7 @@ def add_data_plan(manager: Manager, change: Change, find_folders: FindFolders, *
     if not change.text:
         return change
     before, after = _list_versions(manager, change)
-    revising = Revising(change.present.reply.reservation, before, after)
+    revising = RevisionComparison(change.present.reply.reservation, before, after)
     found = {ref.workload_id: find_folders(to_dict(ref.container)) for ref in list_images_to_inspect(revising)}
     data = plan_data(revising, {number: folders for number, folders in found.items() if folders is not None})
     data = [_limit_to_node(manager, revising, folder) for folder in data]
@@ -61,7 +61,7 @@ def add_data_plan(manager: Manager, change: Change, find_folders: FindFolders, *
     return replace(change, data=data, unasked=unasked, remarks=remarks)
 
 
-def _limit_to_node(manager: Manager, revising: Revising, folder: DataChange) -> DataChange:
+def _limit_to_node(manager: Manager, revising: RevisionComparison, folder: DataChange) -> DataChange:
     """Return what really becomes of a folder. A node without ``mounts`` fills only a volume at the same path."""
     if folder.fate != "moved":
         return folder
@@ -75,7 +75,7 @@ def _limit_to_node(manager: Manager, revising: Revising, folder: DataChange) -> 
     return folder._replace(fate="abandoned", reason="goes out of sight: its node moves it only once it is upgraded")
 
 
-def _add_way_along(change: Change, revising: Revising, folder: DataChange) -> DataChange:
+def _add_way_along(change: Change, revising: RevisionComparison, folder: DataChange) -> DataChange:
     """Add how to bring a single file to or from the volume of its folder. The export of that has its logs and owner."""
     versions = [ref for ref in (*revising.before, *revising.after) if ref.workload_id == folder.workload_id]
     parent = posixpath.dirname(folder.path)
@@ -159,7 +159,7 @@ def check_hidden_data(change: Change, agreed: Iterable[str]) -> None:
 
     Raises:
         InputError: the reservation has no such service.
-        Conflict: she has not agreed for all.
+        Conflict: the customer has not agreed for all.
     """
     present = change.present
     containers = present.current.containers

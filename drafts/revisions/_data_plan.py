@@ -25,10 +25,10 @@ from ...rules.hosting._data_copies import (
 from ...rules.hosting._data_layout import find_mountpoint, is_within, list_moves, locate
 from ...rules.hosting._plan import is_replaced
 from ...rules.hosting._registries import program_of
-from ...rules.reservation._case import WorkloadRef
 from ...rules.reservation._formats import format_gwid, read_local_id
 from ...rules.reservation._options import ContainerReport, WorkloadOptions
 from ...rules.reservation._reports import report_of
+from ...rules.reservation._state import WorkloadRef
 
 _POSTGRES = re.compile(r"docker://docker\.io/library/postgres:(?:([0-9]+)|latest|alpine).*")
 _LOST = "is lost with its container, if the app has written any there"
@@ -70,14 +70,14 @@ class DataChange(NamedTuple):
         return f"The data of {self.service} in {brief(name_without(self.path, self.others), 200)} {self.reason}."
 
 
-class Revising(NamedTuple):
+class RevisionComparison(NamedTuple):
     """A reservation with its results, and its workloads before and after a revision."""
 
     reservation: Reservation
     before: Sequence[WorkloadRef]
     after: Sequence[WorkloadRef]
 
-    def list_containers(self) -> list[_Container]:
+    def list_containers(self) -> list[_ContainerChange]:
         """Return the services that exist before the revision."""
         after = {ref.workload_id: ref for ref in self.after}
         reports = {result.workload_id: report_of(result) for result in self.reservation.results}
@@ -88,7 +88,7 @@ class Revising(NamedTuple):
                 name = _get_options(ref).name or gwid
                 report = reports.get(gwid, ContainerReport())
                 mounts = self._list_running_mounts(ref, report)
-                containers.append(_Container(name, ref, after.get(ref.workload_id), report, mounts))
+                containers.append(_ContainerChange(name, ref, after.get(ref.workload_id), report, mounts))
         return containers
 
     def _list_running_mounts(self, ref: WorkloadRef, report: ContainerReport) -> dict[str, str]:
@@ -123,7 +123,9 @@ class Revising(NamedTuple):
         return gwid
 
 
-class _Container(NamedTuple):
+class _ContainerChange(NamedTuple):
+    """A container before and after a revision."""
+
     name: str
     old: WorkloadRef
     new: WorkloadRef | None  # None if the revision removes it
@@ -153,7 +155,7 @@ class _Container(NamedTuple):
         return self.describe(path, fate, reason)._replace(others=tuple(sorted(files)))
 
 
-def list_images_to_inspect(revising: Revising) -> list[WorkloadRef]:
+def list_images_to_inspect(revising: RevisionComparison) -> list[WorkloadRef]:
     """Return the new versions of the containers for which `plan_data` has to know the image's ``VOLUME`` folders."""
     found = dict[int, WorkloadRef]()
     for container in revising.list_containers():
@@ -167,7 +169,7 @@ def list_images_to_inspect(revising: Revising) -> list[WorkloadRef]:
     return list(found.values())
 
 
-def plan_data(revising: Revising, inspected: Inspected | None = None) -> list[DataChange]:
+def plan_data(revising: RevisionComparison, inspected: Inspected | None = None) -> list[DataChange]:
     """Return every folder whose data a revision moves, leaves out of sight, or deletes with its container.
 
     The moves come last, as they lose nothing.
@@ -211,7 +213,7 @@ def _find_folders(new: WorkloadRef, inspected: Inspected) -> Collection[str] | N
     return inspected.get(new.workload_id, list_known_folders(new.container.flist))
 
 
-def _plan_code_folders(container: _Container) -> Iterator[DataChange]:
+def _plan_code_folders(container: _ContainerChange) -> Iterator[DataChange]:
     """Yield the folders of a replaced container in which Docker would have kept its files, by a mount of the code."""
     if container.new and not is_replaced(container.old, container.new):
         return
@@ -221,7 +223,7 @@ def _plan_code_folders(container: _Container) -> Iterator[DataChange]:
             yield container.describe(path, "discarded", "is lost with its container, if the app has written any there")
 
 
-def _plan_copies(revising: Revising, container: _Container, new: WorkloadRef) -> Iterator[DataChange]:
+def _plan_copies(revising: RevisionComparison, container: _ContainerChange, new: WorkloadRef) -> Iterator[DataChange]:
     """Yield what becomes of the copied files of a container, and of what it has written to and beside them."""
     if not is_replaced(container.old, new):
         return
@@ -273,7 +275,9 @@ def _find_folders_at_risk(old: WorkloadOptions, new: WorkloadOptions, others: Co
             yield folder, "at risk", f"{_LOST}, as your files there are copies. {HOW_TO_KEEP}"
 
 
-def _plan_removal(revising: Revising, container: _Container, inspected: Inspected) -> Iterator[DataChange]:
+def _plan_removal(
+    revising: RevisionComparison, container: _ContainerChange, inspected: Inspected
+) -> Iterator[DataChange]:
     """Yield the folders of a removed container: those on its own disk, and those that nobody sees as it did."""
     for path in container.report.own_data:
         yield container.describe_own_disk(
@@ -295,7 +299,7 @@ def _plan_removal(revising: Revising, container: _Container, inspected: Inspecte
             yield from _plan_handover(revising, container, successor, path, _find_folders(successor, inspected))
 
 
-def _find_successor(revising: Revising, container: _Container, path: str) -> WorkloadRef | None:
+def _find_successor(revising: RevisionComparison, container: _ContainerChange, path: str) -> WorkloadRef | None:
     """Return the added container that is most likely a removed one under a new name, by its program or its volume."""
     gwid = container.mounts[path]
     known = {ref.workload_id for ref in revising.before}
@@ -310,7 +314,11 @@ def _find_successor(revising: Revising, container: _Container, path: str) -> Wor
 
 
 def _plan_handover(
-    revising: Revising, container: _Container, new: WorkloadRef, path: str, declared: Collection[str] | None
+    revising: RevisionComparison,
+    container: _ContainerChange,
+    new: WorkloadRef,
+    path: str,
+    declared: Collection[str] | None,
 ) -> Iterator[DataChange]:
     """Yield what a successor does not see of the volume at a path. Nodes move no data between two containers."""
     mounts = revising.list_mounts(new)
@@ -328,7 +336,7 @@ def _plan_handover(
 
 
 def _plan_own_disk(
-    revising: Revising, container: _Container, new: WorkloadRef, declared: Collection[str] | None
+    revising: RevisionComparison, container: _ContainerChange, new: WorkloadRef, declared: Collection[str] | None
 ) -> Iterator[DataChange]:
     """Yield what becomes of the folders that a container keeps on its own disk."""
     mounts = revising.list_mounts(new)
@@ -358,7 +366,7 @@ def _plan_own_disk(
 
 
 def _plan_volumes(
-    revising: Revising, container: _Container, new: WorkloadRef, declared: Collection[str] | None
+    revising: RevisionComparison, container: _ContainerChange, new: WorkloadRef, declared: Collection[str] | None
 ) -> Iterator[DataChange]:
     """Yield what becomes of the folders that are on volumes."""
     mounts = revising.list_mounts(new)
@@ -389,7 +397,7 @@ def _plan_volumes(
             yield container.describe(path, "abandoned", f"{hidden}: {_describe_image(declared)}")
 
 
-def _plan_shared_folders(container: _Container, new: WorkloadRef) -> Iterator[DataChange]:
+def _plan_shared_folders(container: _ContainerChange, new: WorkloadRef) -> Iterator[DataChange]:
     """Yield the folders of its node that a container no longer has at their paths."""
     for path, folder in _get_options(container.old).folders.items():
         if _get_options(new).folders.get(path) != folder and not container.report.reverted:
@@ -402,7 +410,7 @@ def _list_tmpfs(ref: WorkloadRef) -> list[str]:
 
 
 def _keeps_data_elsewhere(
-    revising: Revising, container: _Container, new: WorkloadRef, path: str, declared: Collection[str]
+    revising: RevisionComparison, container: _ContainerChange, new: WorkloadRef, path: str, declared: Collection[str]
 ) -> bool:
     """Return whether a new image has left the volume at a path for a folder on no volume, and no variable says no."""
     if "PGDATA" in {*new.container.environment, *new.container.secret_environment}:
@@ -420,7 +428,7 @@ def _describe_image(declared: Collection[str]) -> str:
     return f"the new image keeps its data in {brief(', '.join(sorted(declared)), 200)}"
 
 
-def _describe_mount(revising: Revising, new: WorkloadRef, path: str, gwid: str) -> str:
+def _describe_mount(revising: RevisionComparison, new: WorkloadRef, path: str, gwid: str) -> str:
     """Return what a container has at a path instead of a volume."""
     mounts = revising.list_mounts(new)
     if mounts.get(path) == gwid:

@@ -20,7 +20,7 @@ from ..placement._connect import describe_relay
 from ..placement._gateways import Gateways
 from ..placement._network import add_peer, entrance_of, sealed
 from ..placement._place import members_in
-from ..placement._sites import Defaults, publish
+from ..placement._sites import SiteDefaults, publish
 from ..sealing._kept import Kept
 from ..sealing._passwords import seems_to_hold_password
 from ..sealing._secret_digests import Entry, has_unknown_box
@@ -243,7 +243,7 @@ def _resolve_names(
     workload_ids = list(names)
     containers = [dict(current.containers[number].fields, publish=names[number]) for number in workload_ids]
     gateways = Gateways(manager, members_in(current.data), "", _FIXED_NETWORK)
-    publish(containers, gateways, Defaults(current.name, present.ports_of))
+    publish(containers, gateways, SiteDefaults(current.name, present.ports_of))
     return [(workload_ids[index], publication) for index, publication in names_in({"containers": containers})]
 
 

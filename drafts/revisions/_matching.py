@@ -14,10 +14,10 @@ from ...rules import registry_of
 from ...schema import NOT_SET
 from ..building._names import read_fingerprint
 from ..fields import ContainerFields, VolumeFields, WrittenContainer, WrittenVolume
-from ..images._checks import Logins, StoredLogins
+from ..images._checks import RegistryLogins, StoredLogins
 from ..inputs._defaults import DATA, KINDS
 from ..inputs._order_file import MOMENTS
-from ..inputs._spec import LEAST_SIZE, Need, Spec, WorkloadSpec
+from ..inputs._spec import LEAST_SIZE, LocalInput, Spec, WorkloadSpec
 from ..inputs._types import as_written
 from ._base import RevisionBase
 from ._endpoints import renew_endpoints
@@ -55,7 +55,7 @@ _CRITERIA: Sequence[Callable[[_Traits, _Traits], bool]] = (
 """The signs that a workload of the file is one of the reservation, the strongest first."""
 
 
-class Matching:
+class RevisionMatch:
     """A spec, matched to a running reservation. ``model`` is its data with the defaults of a new reservation.
 
     Containers are matched by name, then by address, then by an explicit id; volumes by name, then by an explicit id.
@@ -275,12 +275,15 @@ def _is_missing(value: object) -> bool:
     return value in (None, "", [])
 
 
-def keep_logins(spec: Spec, matching: Matching, logins: Logins) -> Spec:
-    """Return a spec whose containers keep their registry logins. One that this computer lacks becomes a `Need`."""
+def keep_logins(spec: Spec, matching: RevisionMatch, logins: RegistryLogins) -> Spec:
+    """Return a spec whose containers keep their registry logins.
+
+    One that this computer lacks becomes a `LocalInput`.
+    """
     return replace(spec, workloads=[_keep_login(workload, matching, logins) for workload in spec.workloads])
 
 
-def _keep_login(container: WorkloadSpec, matching: Matching, logins: Logins) -> WorkloadSpec:
+def _keep_login(container: WorkloadSpec, matching: RevisionMatch, logins: RegistryLogins) -> WorkloadSpec:
     old = matching.earlier_containers.get(container.index)
     if container.kind != "containers" or old is None or _LOGIN not in old.digests:
         return container
@@ -294,5 +297,5 @@ def _keep_login(container: WorkloadSpec, matching: Matching, logins: Logins) -> 
     needs = list(container.needs)
     if not has_login:
         lacking = f"--registry-login for {registry_of(image)}" if is_built else f"your login at {registry_of(image)}"
-        needs.append(Need(_LOGIN, lacking, {}, (lacking,)))
+        needs.append(LocalInput(_LOGIN, lacking, {}, (lacking,)))
     return replace(container, options=replace(container.options, sends_login=has_login), needs=needs)

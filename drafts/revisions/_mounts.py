@@ -9,7 +9,7 @@ from ...models.manager import Manager
 from ...rules import Resources, WorkloadOptions, find_mountpoint, format_gwid, list_folders_without_volume, report_of
 from ...rules.hosting._data_copies import list_copies
 from ..fields import ContainerFields
-from ..inputs._requirements import Part
+from ..inputs._requirements import WorkloadGroup
 from ..inputs._types import RevisionFields
 from ..placement._nodes import place_on
 from ._base import RevisionBase
@@ -78,5 +78,5 @@ def add_volume(
 
 def choose_disk_type(manager: Manager, node_id: str, size: int) -> str:
     """Return the kind of disk on which a node has room for a new volume of ``size`` GiB."""
-    (disk_type,) = place_on(manager, node_id, Part(Resources(), frozenset(), disks=(size,))).types
+    (disk_type,) = place_on(manager, node_id, WorkloadGroup(Resources(), frozenset(), disks=(size,))).types
     return disk_type

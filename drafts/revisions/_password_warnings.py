@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from ...errors import as_warning
 from ...rules.hosting._registries import program_of
 from ...rules.reservation._formats import format_gwid
-from ._data_plan import Revising
+from ._data_plan import RevisionComparison
 
 _LOGINS = (
     (re.compile("postgres|postgis|pgvector|timescale"), "ALTER ROLE in psql", ("POSTGRES_PASSWORD",)),
@@ -20,7 +20,7 @@ _LOGINS = (
 """The databases that read passwords only at their first start: the program, how to change one, and the variables."""
 
 
-def warn_of_passwords(revising: Revising, name_workload: Callable[[str], str] = str) -> Iterator[str]:
+def warn_of_passwords(revising: RevisionComparison, name_workload: Callable[[str], str] = str) -> Iterator[str]:
     """Yield a warning for each database that has data, and gets a password which it reads only at its first start.
 
     ``name_workload`` returns what a command calls a global id.

@@ -10,14 +10,14 @@ from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
 from ...models.replies import FoundNode
 from ...rules.hosting._data_layout import is_within
-from ...rules.hosting._signed_text import Sharing
+from ...rules.hosting._signed_text import SharedFolders
 from ...rules.validation._folders import describe_danger, describe_unwritable
 from ..inputs._share_syntax import SHARE, is_shared
 from ._base import RevisionBase, Version
 from ._entries import ContainerEntry
 
 
-def write_share_flags(sharing: Sharing) -> str:
+def write_share_flags(sharing: SharedFolders) -> str:
     """Return the flags that give a moved or restored app all the folders that it lacks."""
     missing = sharing.list_missing()
     shares = [share for share in sharing.share if any(is_within(folder, share) for folder in missing)]
@@ -53,7 +53,7 @@ def describe_sharing(old: Version, new: Version) -> Iterator[str]:
 
 
 def index_services(version: Version) -> dict[str, ContainerEntry]:
-    """Return the services of a version by their keys in `Sharing.missing_folders`."""
+    """Return the services of a version by their keys in `SharedFolders.missing_folders`."""
     return {service.name or str(service.id): service for service in version.services.values()}
 
 

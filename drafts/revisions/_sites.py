@@ -13,7 +13,7 @@ from ..inputs._defaults import names_in
 from ..inputs._types import Fields, as_signed
 from ..placement._gateways import Gateways
 from ..placement._place import members_in
-from ..placement._sites import Defaults, keep, publish, site_named
+from ..placement._sites import SiteDefaults, keep, publish, site_named
 from ._base import RevisionBase
 from ._propose import Change
 
@@ -24,7 +24,7 @@ _FIXED_NETWORK = (
 )
 
 
-class Unpublished(NamedTuple):
+class RemovedNames(NamedTuple):
     """The whole host names that a revision takes away."""
 
     names: frozenset[str] = frozenset()
@@ -36,11 +36,11 @@ def republish(
     present: RevisionBase,
     containers: Sequence[Fields],
     requested: str,
-    defaults: Defaults,
+    defaults: SiteDefaults,
     unpublish: Sequence[str],
     *,
     is_whole: bool,
-) -> Unpublished:
+) -> RemovedNames:
     """Resolve the public names of matched containers.
 
     They keep their current names, except those to ``unpublish``, and those that the file has listed and no longer
@@ -65,7 +65,7 @@ def republish(
         if publication.name in removed_names:
             message = f"publishes {publication.name}, which is to be removed; take it out here"
             raise InputError.of([publication.problem(message)])
-    return Unpublished(frozenset(removed_names | dropped), frozenset(dropped - were_listed))
+    return RemovedNames(frozenset(removed_names | dropped), frozenset(dropped - were_listed))
 
 
 def sites_after(manager: Manager, change: Change) -> list[SiteStatus]:

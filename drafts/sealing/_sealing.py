@@ -71,7 +71,7 @@ class Sealer:
 
 
 def list_plaintexts(container: WorkloadSpec, logins: Mapping[int, RegistryLogin]) -> dict[str, object]:
-    """Return all that is sealed of a container, by the labels of `Need`."""
+    """Return all that is sealed of a container, by the labels of `LocalInput`."""
     found: dict[str, object] = {f"environment.{name}": text or "" for name, text in container.secrets.items()}
     hidden = _list_secret_options(container, logins)
     found |= {f"files.{path}": file for path, file in hidden.pop("files", {}).items()}

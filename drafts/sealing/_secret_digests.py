@@ -21,7 +21,7 @@ import msgspec
 from ...errors import Problem
 from ...rules import SEALABLE, read_options
 from ...signing import Key
-from ..inputs._spec import Need
+from ..inputs._spec import LocalInput
 
 _DIGITS = 32  # of a digest
 _ENVIRONMENT = "environment."
@@ -33,7 +33,7 @@ _WITHOUT = "without."
 
 
 class Entry(NamedTuple):
-    """A workload with its options, as plain data."""
+    """A workload of a signed text with its options, as plain dictionaries."""
 
     fields: dict[str, Any]  # those of the model
     options: dict[str, Any]
@@ -78,7 +78,7 @@ def is_comparable_on_server(entry: Entry) -> bool:
     return all(digest.startswith(_PLACEHOLDER) for digest in digests)
 
 
-class Keeper:
+class CiphertextReuser:
     """Adds digests to a newly sealed container, and restores the earlier ciphertext of each unchanged value.
 
     ``earlier`` has the container's versions in the reservation, the latest first. ``digest_key`` is as in `Sources`.
@@ -97,14 +97,14 @@ class Keeper:
         self._path = path
         self._old = earlier[0] if earlier else Entry({"environment": {}, "secret_environment": {}}, {})
         self._digests = dict[str, str]()
-        self._in_box = list[Need]()
+        self._in_box = list[LocalInput]()
         self._origin = _find_origin(self._old.digests)
         self.reused = dict[str, str]()
         self.kept = list[str]()
         self.problems = list[Problem]()
 
     def keep(
-        self, values: Mapping[str, object], needs: Sequence[Need], were_set: Collection[str], *, may_pull: bool
+        self, values: Mapping[str, object], needs: Sequence[LocalInput], were_set: Collection[str], *, may_pull: bool
     ) -> None:
         """Update the container. ``values`` has the plaintexts by label; ``were_set`` is from `variables_set`.
 
@@ -150,7 +150,7 @@ class Keeper:
                     hidden[name] = old.fields["secret_environment"][name]
                     self.reused[hidden[name]] = new[name]
 
-    def _keep(self, need: Need, were_set: Collection[str]) -> None:
+    def _keep(self, need: LocalInput, were_set: Collection[str]) -> None:
         """Keep a sealed value that this computer cannot rebuild, if its definition in the file is unchanged."""
         old = self._old
         name = need.label.removeprefix(_ENVIRONMENT)
@@ -176,7 +176,7 @@ class Keeper:
             where = f"secret_environment.{name}" if is_variable else name
             self.problems.append(Problem(f"{message}; set it, or set it to nothing", f"{self._path}.{where}"))
 
-    def _is_as_before(self, need: Need) -> bool:
+    def _is_as_before(self, need: LocalInput) -> bool:
         old = self._old.digests
         if not self._seed or old[need.label].startswith(_PLACEHOLDER):  # nothing can be compared
             return not need.given
@@ -184,7 +184,7 @@ class Keeper:
         is_same = old[need.label][_DIGITS:] == self._digest(need.label, need.written)
         return is_same and all(old.get(label) == self._digests[label] for label in labels)
 
-    def _keep_env_file(self, need: Need) -> None:
+    def _keep_env_file(self, need: LocalInput) -> None:
         """Keep the variables that came from a missing ``env_file``, unless it was missing before, too."""
         mark = f"{_WITHOUT}{need.written}"
         new = self._new.fields

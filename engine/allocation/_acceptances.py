@@ -6,7 +6,7 @@ from functools import partial
 
 from ... import rules
 from ...bcdb import Filter, Reader
-from ...rules import Case, KnownEntries, NextAction
+from ...rules import KnownEntries, NextAction, ReservationState
 from ...rules.lifecycle._accept_rules import sum_credit
 from ...rules.money._draws import BalanceKey, compare_draws
 from ..balances._book import read_balance
@@ -44,13 +44,13 @@ def find_waiting_ids(context: Context, reader: Reader, farmer: int, customer: in
 def find_acceptance(
     context: Context,
     reader: Reader,
-    case: Case,
+    case: ReservationState,
     known: KnownEntries,
     farmer: int,
     now: int,
     *,
     is_covered: bool | None = None,
-) -> rules.Acceptance | None:
+) -> rules.AutoAcceptance | None:
     """Return a farmer's acceptance of what a reservation asks her for; None if her rules do not accept it."""
     own = {node_id: rule for node_id, rule in known.accept_rules.items() if known.farmers[node_id] == farmer}
     others = partial(sum_other_free_resources, context, reader, case, farmer)
@@ -71,7 +71,7 @@ def find_acceptance(
     )
 
 
-def _sum_other_credit(context: Context, reader: Reader, case: Case, farmer: int, currency: str) -> Decimal:
+def _sum_other_credit(context: Context, reader: Reader, case: ReservationState, farmer: int, currency: str) -> Decimal:
     """Return what a customer owes a farmer for her other reservations, also for those that have ended."""
     total = Decimal(0)
     for record in reader.find(Filter(customer_tid=case.reservation.customer_tid)):
@@ -88,7 +88,7 @@ def read_amount(reader: Reader, key: BalanceKey) -> Decimal | None:
 
 
 def _fits(
-    context: Context, reader: Reader, case: Case, known: KnownEntries, added: Mapping[str, rules.Resources]
+    context: Context, reader: Reader, case: ReservationState, known: KnownEntries, added: Mapping[str, rules.Resources]
 ) -> bool:
     """Return whether the capacity that a reservation adds overbooks none of its nodes."""
     free = free_capacity(context, reader, known) if added else {}

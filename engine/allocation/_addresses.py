@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from ...bcdb import Filter, Key, Reader, Transaction
-from ...rules import LIVE, Case, Reservation, iter_network_members
-from ...rules.hosting._networks import Member
+from ...rules import LIVE, Reservation, ReservationState, iter_network_members
+from ...rules.hosting._networks import NetworkMember
 from ...rules.reservation._formats import read_address
 from ...rules.validation._known import list_foreign_members
 from ..runtime._context import Context
@@ -41,7 +41,7 @@ def index_new_reservations(context: Context, transaction: Transaction, customer:
     transaction.put_document(HELD, _make_key(customer, node_id), _encode(mark))
 
 
-def index_revision(transaction: Transaction, case: Case) -> None:
+def index_revision(transaction: Transaction, case: ReservationState) -> None:
     """Add the addresses of a revision that takes effect, on the nodes where its customer has an index."""
     for node_id in {placement.node_id for placement in case.placements}:
         if transaction.document(HELD, _make_key(case.reservation.customer_tid, node_id)):
@@ -57,7 +57,7 @@ def _select_unindexed(reader: Reader, customer: int, node_id: str) -> Filter:
     return Filter(node_id=node_id, states=LIVE, customer_tid=customer, from_id=last_added + 1)
 
 
-def _add_cases(transaction: Transaction, cases: Iterable[Case], node_id: str) -> None:
+def _add_cases(transaction: Transaction, cases: Iterable[ReservationState], node_id: str) -> None:
     """Add reservations to the documents of their networks and addresses, and remove those that have ended."""
     added = defaultdict[Key, set[int]](set)
     for case in cases:
@@ -81,7 +81,7 @@ def _iter_keys(reservation: Reservation, node_id: str) -> Iterator[str]:
             yield _make_address_key(reservation.customer_tid, member)
 
 
-def _make_address_key(customer: int, member: Member) -> str:
+def _make_address_key(customer: int, member: NetworkMember) -> str:
     address = str(read_address(member.ipaddress))  # an IPv6 address has several spellings
     return _make_key(customer, member.node_id, member.network_id, address)
 

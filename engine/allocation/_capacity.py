@@ -16,8 +16,8 @@ from ...errors import Problem
 from ...rules import (
     NOTHING,
     OPEN,
-    Case,
     KnownEntries,
+    ReservationState,
     Resources,
     WorkloadKind,
     check_capacity,
@@ -25,12 +25,12 @@ from ...rules import (
     reserving,
     total_of,
 )
-from ...rules.reservation._case import WorkloadRef
 from ...rules.reservation._resources import compute_resources
+from ...rules.reservation._state import WorkloadRef
 from ..indexes._borrowers import BORROWERS
 from ..indexes._ledger import MONTHS, POSTINGS
 from ..runtime._context import Context
-from ._forgotten import Forgotten, iter_forgotten
+from ._forgotten import ForgottenReservation, iter_forgotten
 from ._free_sums import FREE_SUMS
 from ._networks import HELD
 from ._reservation_names import RESERVATION_NAMES
@@ -54,15 +54,15 @@ _MAX_NEW = 10_000
 _UNLIMITED = 2**60
 
 
-class Reserved(NamedTuple):
+class ReservedCapacity(NamedTuple):
     """What is reserved on a node. Containers are counted, as the node can change the size of their roots."""
 
     resources: Resources = NOTHING
     containers: int = 0
 
-    def plus(self, other: Reserved, times: int = 1) -> Reserved:
+    def plus(self, other: ReservedCapacity, times: int = 1) -> ReservedCapacity:
         """Return the sum."""
-        return Reserved(self.resources.plus(other.resources, times), self.containers + other.containers * times)
+        return ReservedCapacity(self.resources.plus(other.resources, times), self.containers + other.containers * times)
 
     def with_roots(self, root: Resources) -> Resources:
         """Return the resources, with a root for each container."""
@@ -70,32 +70,38 @@ class Reserved(NamedTuple):
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(Reserved).decode
+_decode = msgspec.msgpack.Decoder(ReservedCapacity).decode
 
 
-def _count(sums: defaultdict[str, Reserved], case: Case, times: int = 1) -> None:
+def _count(sums: defaultdict[str, ReservedCapacity], case: ReservationState, times: int = 1) -> None:
     """Add ``times`` times what a reservation reserves to the sums."""
     _count_workloads(sums, reserving(case), times)
     for node_id, resources in compute_spare_resources(case).items():
-        sums[node_id] = sums[node_id].plus(Reserved(resources), times)
+        sums[node_id] = sums[node_id].plus(ReservedCapacity(resources), times)
 
 
-def _count_workloads(sums: defaultdict[str, Reserved], workloads: Iterable[WorkloadRef], times: int = 1) -> None:
+def _count_workloads(
+    sums: defaultdict[str, ReservedCapacity], workloads: Iterable[WorkloadRef], times: int = 1
+) -> None:
     for ref in workloads:
         resources = compute_resources(ref)
         if any(resources):
             node_id = ref.workload.node_id
-            sums[node_id] = sums[node_id].plus(Reserved(resources, int(ref.kind is WorkloadKind.container)), times)
+            sums[node_id] = sums[node_id].plus(
+                ReservedCapacity(resources, int(ref.kind is WorkloadKind.container)), times
+            )
 
 
-def _own_resources(case: Case, roots: Mapping[str, Resources]) -> dict[str, Resources]:
+def _own_resources(case: ReservationState, roots: Mapping[str, Resources]) -> dict[str, Resources]:
     """Return what a reservation reserves on its nodes, with the roots of its containers."""
-    sums = defaultdict[str, Reserved](Reserved)
+    sums = defaultdict[str, ReservedCapacity](ReservedCapacity)
     _count(sums, case)
     return {node_id: reserved.with_roots(roots.get(node_id, NOTHING)) for node_id, reserved in sums.items()}
 
 
-def update_reserved(context: Context, transaction: Transaction, before: Case | None, after: Case) -> None:
+def update_reserved(
+    context: Context, transaction: Transaction, before: ReservationState | None, after: ReservationState
+) -> None:
     """Update the sums after a change of a reservation. Most changes neither reserve nor release capacity."""
     if before is None:
         number = after.reservation.id
@@ -106,13 +112,13 @@ def update_reserved(context: Context, transaction: Transaction, before: Case | N
     if is_same and after.terms.changes is None:
         return
     if after.reservation.id <= _last_added(transaction):
-        more = defaultdict[str, Reserved](Reserved)
+        more = defaultdict[str, ReservedCapacity](ReservedCapacity)
         _count(more, before, -1)
         _count(more, after)
         _add(transaction, more)
 
 
-def reserved_in(reader: Reader, node_id: str = "") -> Mapping[str, Reserved]:
+def reserved_in(reader: Reader, node_id: str = "") -> Mapping[str, ReservedCapacity]:
     """Return the sums by node id: of all nodes, or only of the given one."""
     if node_id:
         return {str(key): _decode(stored) for key, stored in reader.get_documents(RESERVED, [node_id]).items()}
@@ -133,12 +139,14 @@ def forget_claims(transaction: Transaction) -> None:
     drop_derived_documents(transaction, [RESERVED, HELD, FREE_SUMS, RESERVATION_NAMES])
 
 
-def reserve_forgotten(transaction: Transaction, node_id: str, entries: Iterable[Forgotten], times: int = 1) -> None:
+def reserve_forgotten(
+    transaction: Transaction, node_id: str, entries: Iterable[ForgottenReservation], times: int = 1
+) -> None:
     """Add ``times`` times what forgotten reservations take to the sum of their node."""
-    total = Reserved()
+    total = ReservedCapacity()
     for entry in entries:
-        total = total.plus(Reserved(entry.resources, entry.containers), times)
-    if total != Reserved():
+        total = total.plus(ReservedCapacity(entry.resources, entry.containers), times)
+    if total != ReservedCapacity():
         _add(transaction, {node_id: total})
 
 
@@ -157,7 +165,9 @@ def needs_sums(context: Context, known: KnownEntries) -> bool:
     return any(offer.root_size and node_id in known.hardware for node_id, offer in known.availability.items())
 
 
-def check_free(context: Context, reader: Reader, known: KnownEntries, replaced: Case | None = None) -> list[Problem]:
+def check_free(
+    context: Context, reader: Reader, known: KnownEntries, replaced: ReservationState | None = None
+) -> list[Problem]:
     """Find the workloads that do not fit into the free capacity. For a revision, ``replaced`` is its reservation.
 
     Where overbooking is allowed, only the disks of nodes with a ``root_size`` are checked: they allocate them at once.
@@ -184,14 +194,14 @@ def free_capacity(context: Context, reader: Reader, known: KnownEntries) -> dict
     roots = known.roots()
     free = {}
     for node_id, hardware in known.hardware.items():
-        reserved = _decode(stored[node_id]) if node_id in stored else Reserved()
+        reserved = _decode(stored[node_id]) if node_id in stored else ReservedCapacity()
         free[node_id] = total_of(hardware).minus(reserved.with_roots(roots.get(node_id, NOTHING)))
     return free
 
 
-def add_registered(transaction: Transaction, case: Case, workloads: Iterable[WorkloadRef]) -> None:
+def add_registered(transaction: Transaction, case: ReservationState, workloads: Iterable[WorkloadRef]) -> None:
     """Add a new reservation to the sums, which `check_free` has brought up to date. That saves reading it again."""
-    sums = defaultdict[str, Reserved](Reserved)
+    sums = defaultdict[str, ReservedCapacity](ReservedCapacity)
     if case.holds:
         _count_workloads(sums, workloads)
     _add(transaction, sums)
@@ -222,7 +232,7 @@ def _add_some(context: Context, transaction: Transaction) -> bool:
             reserve_forgotten(transaction, node_id, [entry])
     next_id = next(transaction.find_ids(Filter(from_id=added + 1)), newest)  # a restore skips many ids
     last = min(next_id + BATCH - 1, newest)
-    sums = defaultdict[str, Reserved](Reserved)
+    sums = defaultdict[str, ReservedCapacity](ReservedCapacity)
     for record in transaction.find(Filter(states=OPEN, from_id=added + 1, to_id=last)):
         if case := context.documents.readable(record):
             _count(sums, case)
@@ -231,11 +241,11 @@ def _add_some(context: Context, transaction: Transaction) -> bool:
     return last < newest
 
 
-def _add(transaction: Transaction, sums: Mapping[str, Reserved]) -> None:
+def _add(transaction: Transaction, sums: Mapping[str, ReservedCapacity]) -> None:
     """Add to the stored sums of some nodes."""
     stored = transaction.get_documents(RESERVED, sums)
     for node_id, resources in sums.items():
-        known = _decode(stored[node_id]) if node_id in stored else Reserved()
+        known = _decode(stored[node_id]) if node_id in stored else ReservedCapacity()
         transaction.put_document(RESERVED, node_id, _encode(known.plus(resources)))
 
 

@@ -5,7 +5,7 @@ import msgspec
 from ... import rules
 from ...bcdb import Reader, Transaction
 from ...errors import Conflict, Problem
-from ...rules import Case, Event, NextAction
+from ...rules import NextAction, ReservationEvent, ReservationState
 from ..runtime._context import Context
 from ._capacity import check_free
 from ._forgotten import refuse_outdated_base
@@ -16,7 +16,14 @@ from ._other_reservations import check_used, check_users
 _ADVANCING = (rules.CustomerSigned, rules.ProvisionSigned, rules.FarmerSigned, rules.Accepted)
 
 
-def claim(context: Context, transaction: Transaction, event: Event, before: Case, after: Case, now: int) -> None:
+def claim(
+    context: Context,
+    transaction: Transaction,
+    event: ReservationEvent,
+    before: ReservationState,
+    after: ReservationState,
+    now: int,
+) -> None:
     """Claim a reservation's names and ports when its customer signs, or at any signature after its hold was released.
 
     A revision holds nothing while it waits, so it is checked again when it takes effect.
@@ -48,7 +55,7 @@ def claim(context: Context, transaction: Transaction, event: Event, before: Case
         take_held(transaction, reservation.id, holders)
 
 
-def _refuse(case: Case, event: Event, reasons: list[str]) -> None:
+def _refuse(case: ReservationState, event: ReservationEvent, reasons: list[str]) -> None:
     """Refuse a signature if there are reasons, and tell a farmer what to do with the money."""
     if not reasons:
         return
@@ -64,7 +71,7 @@ def _refuse(case: Case, event: Event, reasons: list[str]) -> None:
 
 
 def revision_problems(
-    context: Context, reader: Reader, case: Case, proposal: rules.Proposal, now: int
+    context: Context, reader: Reader, case: ReservationState, proposal: rules.PendingRevision, now: int
 ) -> list[Problem]:
     """Check a revision against its nodes and the other reservations. ``now`` is the `Context.deadline_time`."""
     revised = rules.with_fields(case.reservation, data_reservation=proposal.data)

@@ -11,19 +11,19 @@ from ... import rules
 from ...bcdb import Reader, Transaction
 from ...bcdb._restored import read_restored_id, read_unconfirmed_id
 from ...errors import Conflict
-from ...rules import NOTHING, Case, KnownEntries, Proposal, Resources, Stamp, Verification
+from ...rules import NOTHING, KnownEntries, PendingRevision, ReservationState, Resources, Verification, WorkloadVersion
 from ...rules.lifecycle._recovering import INVENTORY_FEATURE
 from ...rules.reservation._signatures import verify_text
 from ..runtime._context import Context
 
-# The collections with the two parts of an `Inventory`, by node id. The second is empty outside of a recovery.
+# The collections with the two parts of an `InventoryOutcome`, by node id. The second is empty outside of a recovery.
 _REPORTED = "node_reported"
 _FORGOTTEN = "node_forgotten"
 
 _ASK_THE_OPERATOR = "ask its operator to run `workloadmanager recovery adopt`, and then try again"
 
 
-class Forgotten(msgspec.Struct, frozen=True, omit_defaults=True):
+class ForgottenReservation(msgspec.Struct, frozen=True, omit_defaults=True):
     """A reservation on one node, of which the store lacks the deployment or the latest revision."""
 
     reservation_id: int
@@ -37,7 +37,7 @@ class Forgotten(msgspec.Struct, frozen=True, omit_defaults=True):
     first_json: str = ""
     first_signature: str = ""
     customer_key: str = ""
-    stamps: dict[int, Stamp] = {}  # by workload id
+    stamps: dict[int, WorkloadVersion] = {}  # by workload id
     name: str = ""  # in its text
     resources: Resources = NOTHING  # what it takes on the node beyond what the store knows
     containers: int = 0  # the same for the number of containers
@@ -49,27 +49,27 @@ class Forgotten(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.reservation_id, self.customer_tid, self.created
 
 
-class Inventory(msgspec.Struct, frozen=True):
-    """The outcome of a node's last report."""
+class InventoryOutcome(msgspec.Struct, frozen=True):
+    """What a node's last report of its workloads has shown: the reservations that a restored store lacks."""
 
     restored_id: int = 0  # identifies the restore after which it was made
-    forgotten: tuple[Forgotten, ...] = ()
+    forgotten: tuple[ForgottenReservation, ...] = ()
 
 
-_decode = msgspec.msgpack.Decoder(tuple[Forgotten, ...]).decode
+_decode = msgspec.msgpack.Decoder(tuple[ForgottenReservation, ...]).decode
 
 
 def read_reported_id(reader: Reader, node_id: str) -> int:
-    """Return the `Inventory.restored_id` of a node's last report."""
+    """Return the `InventoryOutcome.restored_id` of a node's last report."""
     return int(reader.document(_REPORTED, node_id) or 0)
 
 
-def read_inventory(reader: Reader, node_id: str) -> Inventory:
+def read_inventory(reader: Reader, node_id: str) -> InventoryOutcome:
     stored = reader.document(_FORGOTTEN, node_id)
-    return Inventory(read_reported_id(reader, node_id), _decode(stored) if stored else ())
+    return InventoryOutcome(read_reported_id(reader, node_id), _decode(stored) if stored else ())
 
 
-def write_inventory(transaction: Transaction, node_id: str, inventory: Inventory) -> None:
+def write_inventory(transaction: Transaction, node_id: str, inventory: InventoryOutcome) -> None:
     transaction.put_document(_REPORTED, node_id, str(inventory.restored_id).encode())
     if inventory.forgotten:
         transaction.put_document(_FORGOTTEN, node_id, msgspec.msgpack.encode(inventory.forgotten))
@@ -77,16 +77,16 @@ def write_inventory(transaction: Transaction, node_id: str, inventory: Inventory
         transaction.delete_document(_FORGOTTEN, node_id)
 
 
-def iter_forgotten(reader: Reader) -> Iterator[tuple[str, Forgotten]]:
+def iter_forgotten(reader: Reader) -> Iterator[tuple[str, ForgottenReservation]]:
     """Yield all that nodes have reported, each with the id of its node."""
     for node_id, stored in reader.documents(_FORGOTTEN):
         for entry in _decode(stored):
             yield str(node_id), entry
 
 
-def group_undecided(reader: Reader) -> dict[int, dict[str, Forgotten]]:
+def group_undecided(reader: Reader) -> dict[int, dict[str, ForgottenReservation]]:
     """Return what the operator has neither adopted nor discarded, by reservation id and node id."""
-    groups: dict[int, dict[str, Forgotten]] = {}
+    groups: dict[int, dict[str, ForgottenReservation]] = {}
     for node_id, entry in iter_forgotten(reader):
         if not entry.is_discarded:
             groups.setdefault(entry.reservation_id, {})[node_id] = entry
@@ -94,7 +94,7 @@ def group_undecided(reader: Reader) -> dict[int, dict[str, Forgotten]]:
 
 
 def verify_reported_text(
-    context: Context, entry: Forgotten, number: int, text: str, signature: str
+    context: Context, entry: ForgottenReservation, number: int, text: str, signature: str
 ) -> Verification | None:
     """Verify the text of a revision with the present and earlier keys of its customer; None if none has signed it."""
     tid = entry.customer_tid
@@ -107,7 +107,7 @@ def verify_reported_text(
     return None
 
 
-def is_verified(context: Context, entry: Forgotten) -> bool:
+def is_verified(context: Context, entry: ForgottenReservation) -> bool:
     """Return whether its customer has signed the text that a node reports."""
     return verify_reported_text(context, entry, entry.revision, entry.json, entry.signature) is not None
 
@@ -122,7 +122,9 @@ def refuse_forgotten_name(context: Context, reader: Reader, customer_tid: int, n
             raise _make_refusal(entry)
 
 
-def refuse_outdated_base(context: Context, reader: Reader, case: Case, proposal: Proposal, known: KnownEntries) -> None:
+def refuse_outdated_base(
+    context: Context, reader: Reader, case: ReservationState, proposal: PendingRevision, known: KnownEntries
+) -> None:
     """Refuse a revision that may be built on an outdated one. It could drop a volume, or start a replaced app."""
     restored_id = read_restored_id(reader)
     if case.reservation.id > restored_id:
@@ -142,7 +144,7 @@ def refuse_outdated_base(context: Context, reader: Reader, case: Case, proposal:
             raise Conflict(f"{reason}; try again in a few minutes", next_step=f"node show {node_id}")
 
 
-def _list_changed_nodes(case: Case, proposal: Proposal) -> Sequence[str]:
+def _list_changed_nodes(case: ReservationState, proposal: PendingRevision) -> Sequence[str]:
     """Return the nodes on which a revision does more than stop containers. A stop has to work on a dead node, too."""
     stopped = {options.workload_id for options in proposal.options if options.stopped}
     node_ids: set[str] = set()
@@ -152,6 +154,6 @@ def _list_changed_nodes(case: Case, proposal: Proposal) -> Sequence[str]:
     return sorted(node_ids)
 
 
-def _make_refusal(entry: Forgotten) -> Conflict:
+def _make_refusal(entry: ForgottenReservation) -> Conflict:
     what = f"revision {entry.revision} of reservation {entry.reservation_id}"
     return Conflict(f"the server was restored from a backup that lacks {what}, which a node has; {_ASK_THE_OPERATOR}")

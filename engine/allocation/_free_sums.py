@@ -7,7 +7,7 @@ reservation updates it in the same transaction.
 import msgspec
 
 from ...bcdb import Filter, Reader, Record, Transaction
-from ...rules import ACCEPTED_AS_FREE, NOTHING, Case, NextAction, Resources, sum_free_resources
+from ...rules import ACCEPTED_AS_FREE, NOTHING, NextAction, ReservationState, Resources, sum_free_resources
 from ...rules.money._bills import ACCEPTED_AS_PREPAID
 from ..runtime._context import Context
 
@@ -21,7 +21,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(Resources).decode
 
 
-def sum_other_free_resources(context: Context, reader: Reader, case: Case, farmer: int) -> Resources:
+def sum_other_free_resources(context: Context, reader: Reader, case: ReservationState, farmer: int) -> Resources:
     """Return what a customer has for free at a farmer's nodes, beside one reservation, which need not be stored."""
     key = _make_key(case, farmer)
     if stored := reader.document(FREE_SUMS, key):
@@ -36,7 +36,7 @@ def sum_other_free_resources(context: Context, reader: Reader, case: Case, farme
     return total.minus(_count_record(context, own, farmer)) if own else total
 
 
-def update_free_sums(transaction: Transaction, before: Case, after: Case) -> None:
+def update_free_sums(transaction: Transaction, before: ReservationState, after: ReservationState) -> None:
     """Update the sums after a change of a reservation."""
     for farmer in after.farmers:
         old = _count_case(before, farmer)
@@ -51,9 +51,9 @@ def _count_record(context: Context, record: Record, farmer: int) -> Resources:
     return _count_case(case, farmer) if case else NOTHING
 
 
-def _count_case(case: Case, farmer: int) -> Resources:
+def _count_case(case: ReservationState, farmer: int) -> Resources:
     return sum_free_resources(case, farmer) if case.state in _COUNTED else NOTHING
 
 
-def _make_key(case: Case, farmer: int) -> str:
+def _make_key(case: ReservationState, farmer: int) -> str:
     return f"{case.reservation.customer_tid}-{farmer}"

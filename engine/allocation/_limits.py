@@ -11,7 +11,9 @@ _UNPAID = tuple(map(int, SIGNING))
 _MAX_CUSTOMERS = 100_000  # that are remembered
 
 
-class _Unpaid(NamedTuple):
+class _UnpaidReservation(NamedTuple):
+    """What one unpaid reservation counts towards its customer's limits."""
+
     reservations: int
     ports: int
 
@@ -25,7 +27,7 @@ class UnpaidLimits:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._upper_bounds: dict[int, _Unpaid] = {}  # by customer
+        self._upper_bounds: dict[int, _UnpaidReservation] = {}  # by customer
 
     def add(self, reservation: Reservation) -> None:
         """Count a reservation that is about to be stored; raise `Conflict` if it is one too many."""
@@ -39,9 +41,9 @@ class UnpaidLimits:
             raise Conflict(message, path="customer_tid", next_step=f"reservation list --customer {tid}")
         if len(self._upper_bounds) >= _MAX_CUSTOMERS:
             self._upper_bounds.clear()
-        self._upper_bounds[tid] = _Unpaid(before.reservations + 1, before.ports + ports)
+        self._upper_bounds[tid] = _UnpaidReservation(before.reservations + 1, before.ports + ports)
 
-    def _refusal(self, unpaid: _Unpaid, ports: int) -> str:
+    def _refusal(self, unpaid: _UnpaidReservation, ports: int) -> str:
         """Return why one more reservation with some ports is refused; empty if it is not."""
         settings = self._context.settings
         if unpaid.reservations >= (limit := settings.maximum_unpaid_reservations):
@@ -51,7 +53,7 @@ class UnpaidLimits:
             return f"the unpaid reservations of this customer would have {total} ports, and the limit is {limit}"
         return ""
 
-    def _count(self, tid: int) -> _Unpaid:
+    def _count(self, tid: int) -> _UnpaidReservation:
         """Count what a customer has not paid, after the registrations that still wait to be stored."""
         context = self._context
         if tid in self._upper_bounds:
@@ -61,7 +63,7 @@ class UnpaidLimits:
             cases = map(context.documents.readable, reader.find(Filter(states=_UNPAID, customer_tid=tid)))
             unpaid = [case for case in cases if case and next_deadline(case) > now]
         holding = [case for case in unpaid if case.holds and next_due(case) > now]
-        return _Unpaid(len(unpaid), sum(_ports_of(case.reservation) for case in holding))
+        return _UnpaidReservation(len(unpaid), sum(_ports_of(case.reservation) for case in holding))
 
 
 def _ports_of(reservation: Reservation) -> int:

@@ -13,7 +13,7 @@ import msgspec
 from ... import rules
 from ...bcdb import Reader, Transaction
 from ...errors import Problem
-from ...rules import Case
+from ...rules import ReservationState
 
 NAMES = "public_names"
 """The collection, by name."""
@@ -67,7 +67,7 @@ def list_later_publishers(reader: Reader, reservation_id: int, site: rules.Site)
     return list(filter(None, ids[ids.index(reservation_id) + 1 :])) if reservation_id in ids else []
 
 
-def update_names(transaction: Transaction, before: Case | None, after: Case, now: int) -> None:
+def update_names(transaction: Transaction, before: ReservationState | None, after: ReservationState, now: int) -> None:
     """Claim the names that a reservation holds now, and release those that it no longer holds."""
     old = _list_held(before)
     new = _list_held(after)
@@ -86,7 +86,7 @@ def update_names(transaction: Transaction, before: Case | None, after: Case, now
             transaction.delete_document(NAMES, _key(name))
 
 
-def migrate_names(transaction: Transaction, case: Case) -> None:
+def migrate_names(transaction: Transaction, case: ReservationState) -> None:
     """Move the claims of a reservation's names from `NAMES_BY_GATEWAY`. Idempotent.
 
     The old keys are digests, so names that a revision replaced are not found. They stay, and count at their gateway.
@@ -111,7 +111,7 @@ def _release(holders: list[_Holder], reservation_id: int, node_id: str, until: i
     return left
 
 
-def _has_run(before: Case, after: Case, name: str) -> bool:
+def _has_run(before: ReservationState, after: ReservationState, name: str) -> bool:
     """Return whether a released name stays with its customer. One that a revision replaces must have been served."""
     if after.state is rules.NextAction.deploy:
         return any(
@@ -121,7 +121,7 @@ def _has_run(before: Case, after: Case, name: str) -> bool:
     return before.state in (rules.NextAction.deploy, rules.NextAction.delete)
 
 
-def _list_held(case: Case | None) -> set[tuple[str, str]]:
+def _list_held(case: ReservationState | None) -> set[tuple[str, str]]:
     """Return the names that a reservation holds, each with its gateway."""
     if case is None or not case.holds or case.state is rules.NextAction.create:
         return set()

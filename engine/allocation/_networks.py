@@ -14,7 +14,7 @@ import msgspec
 
 from ...bcdb import Filter, Key, Reader, Transaction
 from ...errors import Problem
-from ...rules import Case, NextAction, Reservation, continued_networks
+from ...rules import NextAction, Reservation, ReservationState, continued_networks
 from ..runtime._context import Context
 
 HELD = "node_held"
@@ -27,7 +27,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list[int]).decode
 
 
-class Hold(msgspec.Struct, frozen=True, gc=False):
+class NetworkClaim(msgspec.Struct, frozen=True, gc=False):
     """The name of a customer's network on a node, or a port there."""
 
     key: str  # of its document
@@ -38,7 +38,7 @@ class Hold(msgspec.Struct, frozen=True, gc=False):
     port: int = 0  # 0 for a name
 
 
-Holders = list[tuple[Hold, list[Case]]]
+Holders = list[tuple[NetworkClaim, list[ReservationState]]]
 """What the networks of a reservation need on their nodes, each with the other reservations that hold it now."""
 
 
@@ -97,7 +97,7 @@ def make_digest(*what: object) -> str:
     return blake2b(_encode(what), digest_size=8).hexdigest()
 
 
-def _holds_of(reservation: Reservation) -> list[Hold]:
+def _holds_of(reservation: Reservation) -> list[NetworkClaim]:
     """Return what the networks of a reservation need on their nodes."""
     holds = []
     for position, network in enumerate(reservation.data_reservation.networks):
@@ -109,13 +109,15 @@ def _holds_of(reservation: Reservation) -> list[Hold]:
             node_id = resource.node_id
             port = resource.wireguard_listen_port
             node = make_digest(node_id)  # last, so that the documents of a network are on few pages of the store
-            holds.append(Hold(own + node, node_id, number, name, f"{path}.name"))
+            holds.append(NetworkClaim(own + node, node_id, number, name, f"{path}.name"))
             port_path = f"{path}.network_resources[{index}].wireguard_listen_port"
-            holds.append(Hold(f"{port}-{node}", node_id, number, name, port_path, port))
+            holds.append(NetworkClaim(f"{port}-{node}", node_id, number, name, port_path, port))
     return holds
 
 
-def _holder(context: Context, reader: Reader, reservation_id: int, hold: Hold, now: int) -> Case | None:
+def _holder(
+    context: Context, reader: Reader, reservation_id: int, hold: NetworkClaim, now: int
+) -> ReservationState | None:
     """Return a reservation that took something, or None if it holds nothing, or has no such network left."""
     record = reader.get(reservation_id)
     if not record or record.state not in _HOLDING or (record.state in _UNPAID and record.deadline <= now):

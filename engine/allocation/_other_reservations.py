@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator
 from ... import rules
 from ...bcdb import Filter, Reader
 from ...errors import Problem
-from ...rules import Case, Lookups, Reservation
+from ...rules import Lookups, Reservation, ReservationState
 from ..runtime._context import Context
 from ._addresses import find_neighbour_ids
 
@@ -28,7 +28,9 @@ def check_used(context: Context, reader: Reader, reservation: Reservation, wante
     return rules.check_other_reservations(reservation.data_reservation, others)
 
 
-def check_users(context: Context, reader: Reader, case: Case, proposal: rules.Proposal) -> Iterator[Problem]:
+def check_users(
+    context: Context, reader: Reader, case: ReservationState, proposal: rules.PendingRevision
+) -> Iterator[Problem]:
     """Check that a revision removes no volume that another reservation mounts, and takes none of its addresses."""
     number = case.reservation.id
     plan = rules.plan_of(case, proposal)
@@ -46,7 +48,9 @@ def check_users(context: Context, reader: Reader, case: Case, proposal: rules.Pr
                 yield Problem(message, new[key])
 
 
-def _on_nodes(context: Context, reader: Reader, case: Case, node_ids: Collection[str]) -> Iterator[Case]:
+def _on_nodes(
+    context: Context, reader: Reader, case: ReservationState, node_ids: Collection[str]
+) -> Iterator[ReservationState]:
     """Yield the other reservations of a customer on some nodes that are not over."""
     customer = case.reservation.customer_tid
     filters = [Filter(node_id=node_id, states=rules.OPEN, customer_tid=customer) for node_id in node_ids]

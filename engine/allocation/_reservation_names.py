@@ -8,7 +8,7 @@ import msgspec
 
 from ...bcdb import Filter, Key, Reader, Transaction
 from ...errors import Problem
-from ...rules import LIVE, Case, Extras, next_deadline
+from ...rules import LIVE, ExtraFields, ReservationState, next_deadline
 from ..runtime._context import Context
 
 RESERVATION_NAMES = "reservation_name"
@@ -19,7 +19,7 @@ _decode_id = msgspec.msgpack.Decoder(int).decode
 _decode_ids = msgspec.msgpack.Decoder(int | list[int]).decode  # a list only if the name is shared
 
 
-def find_replaced(context: Context, reader: Reader, customer_tid: int, extras: Extras) -> Case | None:
+def find_replaced(context: Context, reader: Reader, customer_tid: int, extras: ExtraFields) -> ReservationState | None:
     """Return the reservation that a new one replaces: one of its customer, with the same name or without any.
 
     Any other number can be a field of a client's own, so it is no error.
@@ -30,7 +30,9 @@ def find_replaced(context: Context, reader: Reader, customer_tid: int, extras: E
     return None
 
 
-def check_name_free(context: Context, reader: Reader, customer_tid: int, extras: Extras, now: int) -> list[Problem]:
+def check_name_free(
+    context: Context, reader: Reader, customer_tid: int, extras: ExtraFields, now: int
+) -> list[Problem]:
     """Check that a new reservation replaces all that have its name, directly or along a chain."""
     holders = _find_holders(context, reader, customer_tid, extras.name, now)
     replaced = find_replaced(context, reader, customer_tid, extras)
@@ -47,12 +49,14 @@ def check_name_free(context: Context, reader: Reader, customer_tid: int, extras:
     return [Problem(message, "data_reservation.name")]
 
 
-def _read_case(context: Context, reader: Reader, reservation_id: int) -> Case | None:
+def _read_case(context: Context, reader: Reader, reservation_id: int) -> ReservationState | None:
     record = reader.get(reservation_id) if reservation_id else None
     return context.documents.readable(record) if record else None
 
 
-def _find_holders(context: Context, reader: Reader, customer_tid: int, name: str, now: int) -> dict[int, Case]:
+def _find_holders(
+    context: Context, reader: Reader, customer_tid: int, name: str, now: int
+) -> dict[int, ReservationState]:
     """Return the reservations of a customer that have a name, and are neither over nor being deleted, by id."""
     key = _make_key(customer_tid, name)
     ids = _add_new_names(context, reader, customer_tid).get(key) or _read_live_ids(reader, key)

@@ -11,13 +11,13 @@ from ...rules import list_postings
 from ...rules.money._draws import BalanceKey, sum_draws
 from ..indexes._ledger import MONTHS, MonthSums
 from ..indexes._updates import needs_backfill
-from ..runtime._documents import Documents
+from ..runtime._documents import ReservationCodec
 from ._book import DEPOSIT_MONTHS, RECEIPTS, decode_receipt, iter_balances
 
 _RESTORE = "restore a backup"
 
 
-def check_books(documents: Documents, reader: Reader) -> list[str]:
+def check_books(documents: ReservationCodec, reader: Reader) -> list[str]:
     """Return a message for each stored balance, and each month of earnings, that differs from its sources."""
     try:
         return list(_find_differences(documents, reader))
@@ -25,7 +25,7 @@ def check_books(documents: Documents, reader: Reader) -> list[str]:
         return [f"a balance, a deposit or a sum of earnings cannot be read; {_RESTORE}"]
 
 
-def _find_differences(documents: Documents, reader: Reader) -> Iterator[str]:
+def _find_differences(documents: ReservationCodec, reader: Reader) -> Iterator[str]:
     computed = defaultdict[BalanceKey, Decimal](Decimal)
     deposits = MonthSums()
     payments = MonthSums()

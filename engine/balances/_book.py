@@ -7,7 +7,7 @@ from decimal import Decimal
 import msgspec
 
 from ...bcdb import Reader, Transaction
-from ...rules import Case, Posting, with_fields
+from ...rules import Posting, ReservationState, with_fields
 from ...rules.money._deposits import Deposit
 from ...rules.money._draws import BalanceKey, compare_draws
 from ..indexes._ledger import add_to_month
@@ -28,8 +28,8 @@ class Balance(msgspec.Struct, frozen=True, array_like=True):
     farm_ids: tuple[int, ...] = ()  # the farms that its deposits name, the latest one last
 
 
-class Receipt(msgspec.Struct, frozen=True, array_like=True):
-    """A deposit that counts."""
+class BookedDeposit(msgspec.Struct, frozen=True, array_like=True):
+    """A customer's deposit that is booked to a balance."""
 
     json: str  # as it was signed
     signature: str
@@ -51,7 +51,7 @@ class Receipt(msgspec.Struct, frozen=True, array_like=True):
 
 _encode = msgspec.msgpack.Encoder().encode
 decode_balance = msgspec.msgpack.Decoder(Balance).decode
-decode_receipt = msgspec.msgpack.Decoder(Receipt).decode
+decode_receipt = msgspec.msgpack.Decoder(BookedDeposit).decode
 
 
 def read_balance(reader: Reader, key: BalanceKey) -> Balance | None:
@@ -70,18 +70,18 @@ def iter_balances(reader: Reader, tid: int = 0, after: str = "") -> Iterator[Bal
     yield from (decode_balance(found[key]) for key in sorted(found))
 
 
-def list_receipts(reader: Reader, index: str, value: int | str) -> list[Receipt]:
+def list_receipts(reader: Reader, index: str, value: int | str) -> list[BookedDeposit]:
     """Return the receipts of a ``farm`` or a ``balance``, oldest first."""
     found = reader.get_documents(RECEIPTS, list(reader.lookup(RECEIPTS, index, value)))
     return [decode_receipt(found[number]) for number in sorted(found)]
 
 
-def find_receipt(reader: Reader, deposit: Deposit) -> Receipt | None:
+def find_receipt(reader: Reader, deposit: Deposit) -> BookedDeposit | None:
     """Return the receipt that has the farmer and the source of a deposit."""
     return next(iter(list_receipts(reader, "source", _hash_source(deposit))), None)
 
 
-def book_receipt(transaction: Transaction, receipt: Receipt) -> None:
+def book_receipt(transaction: Transaction, receipt: BookedDeposit) -> None:
     """Store a new deposit, and add it to its balance and to the earnings."""
     deposit = receipt.deposit
     transaction.put_document(
@@ -97,7 +97,7 @@ def book_receipt(transaction: Transaction, receipt: Receipt) -> None:
     add_to_month(transaction, DEPOSIT_MONTHS, receipt.posting, 1)
 
 
-def book_draws(transaction: Transaction, before: Case, after: Case) -> list[BalanceKey]:
+def book_draws(transaction: Transaction, before: ReservationState, after: ReservationState) -> list[BalanceKey]:
     """Book a change of a reservation, and return the balances that it has raised."""
     differences = compare_draws(before, after)
     for key, drawn in differences.items():

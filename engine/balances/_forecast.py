@@ -9,7 +9,7 @@ from typing import NamedTuple
 from ... import rules
 from ...bcdb import Filter, Reader
 from ...common.words import DAY
-from ...rules import Case
+from ...rules import ReservationState
 from ...rules.lifecycle._renewing import (
     LEAD_TIME,
     PERIOD,
@@ -85,7 +85,7 @@ def forecast_balance(context: Context, reader: Reader, balance: Balance) -> Fore
     return Forecast(monthly, _find_shortfalls(balance.amount, monthly, sorted(draws)), unpaid, stopped)
 
 
-def _list_draws(context: Context, reader: Reader, case: Case, key: BalanceKey) -> list[_Draw]:
+def _list_draws(context: Context, reader: Reader, case: ReservationState, key: BalanceKey) -> list[_Draw]:
     """Return the coming renewals of an app; none if a balance would not pay for them."""
     last_end = list_last_ends(case).get(key.farmer_tid, 0)
     if not last_end or _foresee_renewal(context, reader, case, key.farmer_tid) != ACCEPTED_AS_PREPAID:
@@ -118,7 +118,7 @@ def _find_shortfalls(amount: Decimal, monthly: Decimal, draws: Sequence[_Draw]) 
     return shortfalls
 
 
-def explain_shortfall(context: Context, reader: Reader, case: Case, farmer: int, now: int) -> str:
+def explain_shortfall(context: Context, reader: Reader, case: ReservationState, farmer: int, now: int) -> str:
     """Return why a balance does not pay for the default renewal that a case has just requested; empty if it does.
 
     The balance keeps what apps with a higher priority need before the end of that renewal.
@@ -137,13 +137,13 @@ def explain_shortfall(context: Context, reader: Reader, case: Case, farmer: int,
     return ""
 
 
-def _get_priority(case: Case) -> _Priority:
+def _get_priority(case: ReservationState) -> _Priority:
     if not is_default_renewal(case):
         return _Priority.SIGNED
     return _Priority.STOPPED if _is_stopped(case) else _Priority.DEFAULT
 
 
-def _is_stopped(case: Case) -> bool:
+def _is_stopped(case: ReservationState) -> bool:
     """Return whether the customer has stopped all services of an app."""
     stopped = {options.workload_id for options in case.options if options.stopped}
     others = {options.workload_id for options in case.options if options.backup} | set(case.removed)
@@ -151,7 +151,7 @@ def _is_stopped(case: Case) -> bool:
     return bool(stopped) and containers <= stopped | others
 
 
-def explain_needs(context: Context, case: Case) -> str:
+def explain_needs(context: Context, case: ReservationState) -> str:
     """Return what the next renewal of an app will wait for, as ``a payment to fred``; empty if rules will take it."""
     farmers = list_last_ends(case) if case.state is rules.NextAction.deploy else {}
     with context.store.read() as reader:
@@ -164,13 +164,13 @@ def explain_needs(context: Context, case: Case) -> str:
     return " and ".join(needs)
 
 
-def has_sold(context: Context, case: Case, farmer: int) -> bool:
+def has_sold(context: Context, case: ReservationState, farmer: int) -> bool:
     """Return whether one of a farmer's nodes in a reservation has another farmer now, whose rules do not apply."""
     return any(owner != farmer for owner in context.nodes.farmers_of(case.nodes_of(farmer)).values())
 
 
 def foresee_acceptance(
-    context: Context, reader: Reader, case: Case, farmer: int, time: int, *, is_covered: bool = True
+    context: Context, reader: Reader, case: ReservationState, farmer: int, time: int, *, is_covered: bool = True
 ) -> str:
     """Return the kind of rule that accepts what a farmer is asked for, with or without enough money; else empty."""
     known = rules_for(context, case.nodes_of(farmer))
@@ -178,8 +178,10 @@ def foresee_acceptance(
     return acceptance.rule if acceptance else ""
 
 
-def _foresee_renewal(context: Context, reader: Reader, case: Case, farmer: int, *, is_covered: bool = True) -> str:
-    """Return the same for the next renewal of her part."""
+def _foresee_renewal(
+    context: Context, reader: Reader, case: ReservationState, farmer: int, *, is_covered: bool = True
+) -> str:
+    """Return the same for the next renewal of a farmer's part."""
     end = case.end_of(farmer)
     until = min(end + PERIOD, list_last_ends(case)[farmer])
     requested = with_request(rules.with_fields(case, proposal=None), until, context.clock())
@@ -187,10 +189,10 @@ def _foresee_renewal(context: Context, reader: Reader, case: Case, farmer: int, 
     return foresee_acceptance(context, reader, requested, farmer, time, is_covered=is_covered)
 
 
-def _is_renewed(context: Context, reader: Reader, case: Case, farmer: int) -> bool:
+def _is_renewed(context: Context, reader: Reader, case: ReservationState, farmer: int) -> bool:
     """Return whether the next renewal of a farmer's part will start by itself, after her customer's earlier ones."""
     balances = [read_balance(reader, key) for key in _list_keys(case) if key.farmer_tid == farmer]
-    end = max(case.end_of(farmer), case.ends - 1) if farmer in case.terms.stopped else case.end_of(farmer)
+    end = max(case.end_of(farmer), case.ends - 1) if farmer in case.terms.stop_times else case.end_of(farmer)
     is_covered = all(balance and _lasts_beyond(context, reader, balance, case, end) for balance in balances)
     rule = _foresee_renewal(context, reader, case, farmer, is_covered=is_covered)
     if is_default_renewal(case) and farmer in list_hosting_farmers(case) and not rules.is_free(case, farmer):
@@ -198,7 +200,7 @@ def _is_renewed(context: Context, reader: Reader, case: Case, farmer: int) -> bo
     return bool(rule)
 
 
-def _lasts_beyond(context: Context, reader: Reader, balance: Balance, case: Case, time: int) -> bool:
+def _lasts_beyond(context: Context, reader: Reader, balance: Balance, case: ReservationState, time: int) -> bool:
     """Return whether a balance pays an app's renewals up to a time. Most are high enough without asking the rules."""
     key = balance.key
     most = Decimal(0)
@@ -210,13 +212,13 @@ def _lasts_beyond(context: Context, reader: Reader, balance: Balance, case: Case
     return not 0 < forecast_balance(context, reader, balance).shortfalls.get(case.reservation.id, 0) <= time
 
 
-def _list_keys(case: Case) -> set[BalanceKey]:
+def _list_keys(case: ReservationState) -> set[BalanceKey]:
     """Return the balances that could pay for a reservation."""
     customer = case.reservation.customer_tid
     return {BalanceKey(price.farmer_tid, customer, price.currency) for price in list_farm_prices(case)}
 
 
-def _list_renewing(context: Context, reader: Reader, key: BalanceKey) -> list[Case]:
+def _list_renewing(context: Context, reader: Reader, key: BalanceKey) -> list[ReservationState]:
     """Return the apps whose customer wants them renewed, and which have a price for this balance."""
     running = Filter(customer_tid=key.customer_tid, states=(int(rules.NextAction.deploy),))
     return [
@@ -228,7 +230,7 @@ def _list_renewing(context: Context, reader: Reader, key: BalanceKey) -> list[Ca
     ]
 
 
-def _price_time(case: Case, key: BalanceKey, seconds: int) -> Decimal:
+def _price_time(case: ReservationState, key: BalanceKey, seconds: int) -> Decimal:
     """Return what an extension takes from a balance, also if its node retires before that time is over."""
     prices = rules.added_prices(case.with_terms(pauses={}), case.end_of(key.farmer_tid) + seconds)
     own = [price for price in prices if (price.farmer_tid, price.currency) == (key.farmer_tid, key.currency)]

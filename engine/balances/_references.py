@@ -1,7 +1,7 @@
 """The lasting reference with which a customer pays into all her balances.
 
-It comes from a random number of the store, and from her first key. So a receipt counts at no other grid, and for no
-other user who gets her id after a restore. If she is added again with her id and her key, it counts again.
+It comes from a random number of the store, and from the customer's first key. So a receipt counts at no other grid, and
+for no other user who gets her id after a restore. If she is added again with her id and her key, it counts again.
 """
 
 import hashlib

@@ -7,7 +7,7 @@ import msgspec
 from ... import rules
 from ...bcdb import Reader, Transaction
 from ...errors import InputError, NotFound, PermissionDenied, Problem
-from ...rules import Case, KnownEntries, Purpose
+from ...rules import KnownEntries, Purpose, ReservationState
 from ...rules.validation._moving_in import check_awaited_data
 from ..allocation._capacity import needs_sums
 from ..allocation._checks import revision_problems
@@ -15,11 +15,11 @@ from ..runtime._access import Access, Role, sees_secrets
 from ..runtime._call import CallActor
 from ..runtime._context import Context
 from ..transactions._accepting import with_accepted
-from ..transactions._changes import Cause, ChangingCall, accept_by_rule, change_one, current_case, record_of
+from ..transactions._changes import ChangeCause, ChangingCall, accept_by_rule, change_one, current_case, record_of
 from ..transactions._reading import reading
-from ..transactions._revisions import KEPT, Revision, as_of, revisions_of, store_revision
+from ..transactions._revisions import KEPT, SignedRevision, as_of, revisions_of, store_revision
 from ..transactions._signing import SigningCall, verify_revision
-from ..transactions._status import Statuses
+from ..transactions._status import StatusBuilder
 from ..transactions._submission import Problems, Submission, look_up, read_submission
 
 
@@ -68,14 +68,14 @@ class ReservationChange(ChangingCall):
         InputError.raise_if_any(rules.check_document_size(size, context.settings, path="json"))
         cause = self._by(case.reservation.customer_tid)
         heading = rules.heading_of(submission.signed or {})
-        revision = Revision(heading.revision, cause.now, json, signature)
+        revision = SignedRevision(heading.revision, cause.now, json, signature)
         tid = case.reservation.customer_tid
         if signature and not (
             verification := verify_revision(context, reservation_id, revision, Purpose.change, tid, signature)
         ):
             raise PermissionDenied(f"the signature of the customer is refused: {verification.reason}", path="signature")
         about = heading.revision, rules.digest_of(json), cause.now
-        proposal = rules.Proposal(
+        proposal = rules.PendingRevision(
             *about, submission.data, submission.extras.options, heading.delete_data, sites=submission.extras.sites
         )
         known = look_up(context, rules.with_fields(case.reservation, data_reservation=submission.data), submission)
@@ -94,10 +94,10 @@ class _Change(msgspec.Struct):
     submission: Submission
     event: rules.Proposed
     known: KnownEntries
-    cause: Cause
-    revision: Revision
+    cause: ChangeCause
+    revision: SignedRevision
 
-    def dry_run(self, case: Case) -> object:
+    def dry_run(self, case: ReservationState) -> object:
         """Return the reply, as if the revision were stored and the rules of farmers had accepted what they would."""
         with reading(self.context, sums=needs_sums(self.context, self.known)) as reader:
             after = self._checked(reader, case)
@@ -105,7 +105,7 @@ class _Change(msgspec.Struct):
             self.context, with_accepted(self.context, after), rules.with_fields(self.revision, outcome="dry run")
         )
 
-    def store(self, transaction: Transaction) -> Case:
+    def store(self, transaction: Transaction) -> ReservationState:
         """Store the revision, unless it is stored already."""
         context = self.context
         record = record_of(transaction, self.reservation_id)
@@ -117,11 +117,11 @@ class _Change(msgspec.Struct):
         after = change_one(context, self.reservation_id, self.event, self.cause, transaction)
         return accept_by_rule(context, transaction, after, self.known, self.cause)
 
-    def answer(self, case: Case) -> object:
+    def answer(self, case: ReservationState) -> object:
         """Return the reply for the reservation as it is stored."""
         return _reply(self.context, case, as_of(case, self.revision))
 
-    def _checked(self, reader: Reader, case: Case) -> Case:
+    def _checked(self, reader: Reader, case: ReservationState) -> ReservationState:
         """Return the reservation with the revision, and note its plan; or refuse it with all validation errors."""
         context = self.context
         proposal = self.event.proposal
@@ -146,10 +146,15 @@ class _Change(msgspec.Struct):
 
 
 def _reply(
-    context: Context, case: Case, revision: Revision, statuses: Statuses | None = None, *, with_text: bool = False
+    context: Context,
+    case: ReservationState,
+    revision: SignedRevision,
+    statuses: StatusBuilder | None = None,
+    *,
+    with_text: bool = False,
 ) -> object:
     """Return a revision as replies have it. The revisions of one reply share their ``statuses``."""
-    statuses = statuses or Statuses(context)
+    statuses = statuses or StatusBuilder(context)
     new, new_step = (context.registry.get(f"tfgrid.workloads.{name}.1").type for name in ("revision", "revision.step"))
     growth = rules.find_growth(case, revision.number)
     is_waiting = case.proposal is not None and case.proposal.number == revision.number
@@ -262,7 +267,7 @@ class ReservationRevisions(CallActor):
         if not stored:
             message = f"reservation {reservation_id} has no revision {number}, or it is not kept any more"
             raise NotFound(message, path="number", next_step=f"reservation history {reservation_id}")
-        statuses = Statuses(context)
+        statuses = StatusBuilder(context)
         return self._output.type(
             revisions=[_reply(context, case, revision, statuses, with_text=bool(number)) for revision in stored],
             customer_tid=case.reservation.customer_tid,

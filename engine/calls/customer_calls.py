@@ -12,7 +12,7 @@ from ..transactions._reporting import StateCall
 class _CustomerCall(StateCall):
     """The base of the calls that only the customer and the operator can make."""
 
-    def _decide(self, case: rules.Case, event: rules.Retried | rules.PaymentReturned) -> Future[object]:
+    def _decide(self, case: rules.ReservationState, event: rules.Retried | rules.PaymentReturned) -> Future[object]:
         """Refuse other callers, then apply the event in one transaction."""
         caller = self._caller
         customer = case.reservation.customer_tid

@@ -42,12 +42,12 @@ signature = (S)        # made with the signer's private key, 128 hex digits""",
         for number in _requests(case, purpose, tid, until):
             verification = verify(reservation_id=reservation_id, forms=("bound",), number=number, until=until)
             if verification:
-                signed = rules.Answered(purpose, rules.Answer(tid, number, signature, cause.now, reason), until)
+                signed = rules.Answered(purpose, rules.Approval(tid, number, signature, cause.now, reason), until)
                 return self._sign(record, signed, purpose, cause)
         raise PermissionDenied(f"the signature is refused: {verification.reason}", path="signature")
 
 
-def _requests(case: rules.Case, purpose: rules.Purpose, tid: int, until: int) -> Iterator[int]:
+def _requests(case: rules.ReservationState, purpose: rules.Purpose, tid: int, until: int) -> Iterator[int]:
     """Yield the numbers of the requests that a signature can be about, at least one."""
     requests = case.terms.requests
     if purpose is rules.Purpose.decline:

@@ -9,7 +9,7 @@ from msgspec import msgpack
 from ...bcdb import Transaction
 from ...errors import Conflict, InputError, Overloaded, PermissionDenied
 from ...rules import AVAILABLE, parse_gwid
-from ...rules.hosting._grants import LIVE_FEATURE, Grant, check_grant_time, is_grant_signed, read_grant
+from ...rules.hosting._grants import LIVE_FEATURE, NodeQueryGrant, check_grant_time, is_grant_signed, read_grant
 from ..runtime._access import Access, Caller, acting_node, sees_queues
 from ..runtime._call import CallActor
 from ..runtime._context import Context
@@ -86,7 +86,7 @@ class ToolsAsk(CallActor):
             self._request.ended.add_done_callback(lambda _: end())
         return answer
 
-    def _find_customer(self, grant: Grant) -> int:
+    def _find_customer(self, grant: NodeQueryGrant) -> int:
         """Return the customer of a grant's workload. Refuse other users, and a node that does not have it."""
         gwid = parse_gwid(grant.gwid)
         with reading(self._context) as reader:

@@ -11,7 +11,13 @@ from ...bcdb._restored import confirm_restore, read_restored_id, read_unconfirme
 from ...errors import Conflict, InputError, NotFound, PermissionDenied
 from ...models.replies import InventoryEntry
 from ...rules import NextAction
-from ..allocation._forgotten import Forgotten, Inventory, group_undecided, read_inventory, read_reported_id
+from ..allocation._forgotten import (
+    ForgottenReservation,
+    InventoryOutcome,
+    group_undecided,
+    read_inventory,
+    read_reported_id,
+)
 from ..runtime._access import Access, acting_node
 from ..runtime._call import CallActor
 from ..runtime._context import Context
@@ -66,7 +72,7 @@ class RecoveryReport(CallActor):
 
         return context.store.submit(change)
 
-    def _reply(self, reader: Reader, inventory: Inventory) -> object:
+    def _reply(self, reader: Reader, inventory: InventoryOutcome) -> object:
         wanted = []
         discarded = []
         for entry in inventory.forgotten:
@@ -231,7 +237,7 @@ def _name_reservations(reservation_ids: list[int]) -> str:
     return f"reservations {named}"
 
 
-def _find_reports(reader: Reader, reservation_id: int) -> Mapping[str, Forgotten]:
+def _find_reports(reader: Reader, reservation_id: int) -> Mapping[str, ForgottenReservation]:
     reports = group_undecided(reader).get(reservation_id)
     if reports is None:
         message = f"no node reports anything forgotten of reservation {reservation_id}"
@@ -239,13 +245,13 @@ def _find_reports(reader: Reader, reservation_id: int) -> Mapping[str, Forgotten
     return reports
 
 
-def _select_node(reports: Mapping[str, Forgotten], node_id: str) -> Mapping[str, Forgotten]:
+def _select_node(reports: Mapping[str, ForgottenReservation], node_id: str) -> Mapping[str, ForgottenReservation]:
     if node_id not in reports:
         raise NotFound("this node does not report that reservation", path="node_id", next_step="recovery show")
     return {node_id: reports[node_id]}
 
 
-def _refuse_contradiction(reports: Mapping[str, Forgotten], command: str) -> None:
+def _refuse_contradiction(reports: Mapping[str, ForgottenReservation], command: str) -> None:
     """Refuse to decide for all nodes at once if they mean different reservations by one id."""
     if len({report.origin for report in reports.values()}) > 1:
         claims = ", ".join(f"{node_id} for customer {report.customer_tid}" for node_id, report in reports.items())
@@ -253,7 +259,7 @@ def _refuse_contradiction(reports: Mapping[str, Forgotten], command: str) -> Non
         raise Conflict(message, next_step=f"{command} --node NODE")
 
 
-def _describe(context: Context, reader: Reader, reports: Mapping[str, Forgotten]) -> object:
+def _describe(context: Context, reader: Reader, reports: Mapping[str, ForgottenReservation]) -> object:
     from ..transactions._adopting import choose_credible, choose_latest  # needed only after a restore
 
     latest = choose_latest(choose_credible(context, reader, reports))

@@ -43,5 +43,5 @@ class SignRenew(SigningCall):
         if not verification:
             raise PermissionDenied(f"the signature is refused: {verification.reason}", path="signature")
         cause = self._by(tid)
-        event = rules.Answered(purpose, rules.Answer(tid, number, signature, cause.now), until)
+        event = rules.Answered(purpose, rules.Approval(tid, number, signature, cause.now), until)
         return self._sign(record, event, purpose, cause)

@@ -12,7 +12,7 @@ from ...rules.lifecycle._task_kinds import NODE_WARNINGS
 from ..runtime._access import Access, sees_queues
 from ..runtime._call import CallActor
 from ..runtime._context import Context
-from ..runtime._tasks import PAY, TaskRow, Waiting, urgency
+from ..runtime._tasks import PAY, TaskRow, WaitingReservation, urgency
 from ..transactions._node_tasks import APPROVE, COMPARE, OFFLINE, OUTAGE, NodeTask, NodeTasks
 from ..transactions._reading import check_numbers, current_tasks
 from .clock_confirm import clock_warning
@@ -100,7 +100,7 @@ class ReservationsAttention(CallActor):
                 more=len(found) + len(offline) + len(others) > limit or len(waiting) > _MAX_WAITING,
             )
 
-    def _one(self, row: Waiting) -> object:
+    def _one(self, row: WaitingReservation) -> object:
         """Return the entry of a waiting reservation."""
         return self._new_one(
             reservation_id=row.reservation_id,

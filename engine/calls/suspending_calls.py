@@ -90,7 +90,7 @@ class SignResume(_SuspendingCall):
         cause = self._by(tid or self._caller)
         known = rules_for(context, record.node_ids)
 
-        def change(transaction: Transaction) -> rules.Case:
+        def change(transaction: Transaction) -> rules.ReservationState:
             case = change_one(context, reservation_id, event, cause, transaction)
             return accept_by_rule(context, transaction, case, known, cause)
 

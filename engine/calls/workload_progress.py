@@ -4,7 +4,7 @@ from concurrent.futures import Future
 
 from ... import rules
 from ...bcdb import Transaction
-from ...rules.reservation._terms import Stage
+from ...rules.reservation._terms import ProgressPhase
 from ..runtime._access import acting_node
 from ..transactions._changes import current_case, record_of
 from ..transactions._reporting import ReportingCall, stored_line
@@ -35,14 +35,14 @@ class WorkloadProgress(ReportingCall):
         node_id = acting_node(self._caller, node_id)
         parsed = rules.parse_gwid(gwid)
         case, node_id = self._find_reporter(parsed, node_id, path="gwid")
-        progress = rules.Progress(parsed.workload_id, node_id, stored_line(message))
-        stage = Stage(stored_line(phase), max(running_revision, 0))
+        progress = rules.ProgressMessage(parsed.workload_id, node_id, stored_line(message))
+        stage = ProgressPhase(stored_line(phase), max(running_revision, 0))
         if rules.with_progress(case, progress, stage) is case:
             return self._state(case)
         context = self._context
         cause = self._by(node_id)
 
-        def change(transaction: Transaction) -> rules.Case:
+        def change(transaction: Transaction) -> rules.ReservationState:
             before = current_case(
                 context, transaction, record_of(transaction, parsed.reservation_id), cause.deadline_time
             )

@@ -13,7 +13,7 @@ from typing import NamedTuple
 import msgspec
 
 from ...bcdb import Reader, Record, Transaction
-from ...rules import Case, Posting, list_postings
+from ...rules import Posting, ReservationState, list_postings
 
 POSTINGS = "reservation_postings"
 """The collection with the postings, by reservation id."""
@@ -29,7 +29,7 @@ Month = tuple[int, int]
 """A year and a month, in UTC."""
 
 
-class Total(NamedTuple):
+class MonthTotal(NamedTuple):
     """The sum of some postings of one farm and month."""
 
     farmer_tid: int
@@ -41,10 +41,10 @@ class Total(NamedTuple):
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode_postings = msgspec.msgpack.Decoder(list[Posting]).decode
-_decode_totals = msgspec.msgpack.Decoder(list[Total]).decode
+_decode_totals = msgspec.msgpack.Decoder(list[MonthTotal]).decode
 
 
-def update_ledger(transaction: Transaction, case: Case) -> None:
+def update_ledger(transaction: Transaction, case: ReservationState) -> None:
     """Replace what the ledger has of a reservation. Doing so again changes nothing."""
     if not (case.terms.prices or case.terms.changes):
         return
@@ -69,9 +69,9 @@ def add_to_month(transaction: Transaction, collection: str, posting: Posting, ti
     earlier = _decode_totals(stored) if stored else []
     totals = {(each.farmer_tid, each.currency, each.column): each for each in earlier}
     group = posting.farmer_tid, posting.currency, posting.column
-    total = totals.get(group, Total(*group, Decimal(0), 0))
+    total = totals.get(group, MonthTotal(*group, Decimal(0), 0))
     with localcontext(prec=MAX_PREC):
-        totals[group] = Total(*group, total.amount + times * posting.amount, total.postings + times)
+        totals[group] = MonthTotal(*group, total.amount + times * posting.amount, total.postings + times)
     transaction.put_document(collection, key, _encode([each for each in totals.values() if each.postings]))
 
 
@@ -105,7 +105,7 @@ class FarmLedger(NamedTuple):
     farm_id: int
     farmer_tid: int  # only the payments to this farmer; 0 for those to earlier owners, too
 
-    def sum_months(self, period: range) -> dict[Month, list[Total]]:
+    def sum_months(self, period: range) -> dict[Month, list[MonthTotal]]:
         """Return the sums of the payments within a period."""
 
         def list_all() -> list[Posting]:
@@ -115,7 +115,7 @@ class FarmLedger(NamedTuple):
 
     def sum_collection(
         self, collection: str, period: range, list_all: Callable[[], list[Posting]]
-    ) -> dict[Month, list[Total]]:
+    ) -> dict[Month, list[MonthTotal]]:
         """Return the sums within a period. One that begins or ends inside a month needs all its postings."""
         first = _get_month(period.start)
         last = _get_month(period.stop - 1)
@@ -125,7 +125,9 @@ class FarmLedger(NamedTuple):
             return months
         months = defaultdict(list)
         for each in list_all():
-            months[_get_month(each.time)].append(Total(each.farmer_tid, each.currency, each.column, each.amount, 1))
+            months[_get_month(each.time)].append(
+                MonthTotal(each.farmer_tid, each.currency, each.column, each.amount, 1)
+            )
         return months
 
     def find_records(self, period: range, from_id: int) -> Iterator[Record]:
@@ -146,7 +148,7 @@ class FarmLedger(NamedTuple):
         """Return whether a payment to a farm and a farmer belongs here."""
         return farm_id == self.farm_id and self.farmer_tid in (0, farmer_tid)
 
-    def _iter_months(self, collection: str) -> Iterator[tuple[Month, list[Total]]]:
+    def _iter_months(self, collection: str) -> Iterator[tuple[Month, list[MonthTotal]]]:
         for key, stored in self.reader.documents(collection, after=f"{self.farm_id}-"):
             farm_id, year, month = map(int, str(key).split("-"))
             if farm_id != self.farm_id:

@@ -3,7 +3,7 @@
 from itertools import islice
 
 from ...bcdb import Filter, Reader, Transaction
-from ...rules import Case
+from ...rules import ReservationState
 from ..runtime._context import Context
 from ._borrowers import note_borrower
 from ._ledger import update_ledger
@@ -12,7 +12,7 @@ _ALL = 2**63 - 1  # in place of the last id, once the backfill is complete
 _BATCH = 250  # reservations in one transaction
 
 
-def update_derived(transaction: Transaction, before: Case | None, after: Case) -> None:
+def update_derived(transaction: Transaction, before: ReservationState | None, after: ReservationState) -> None:
     """Update the derived documents after a change of a reservation. Doing so again changes nothing."""
     update_ledger(transaction, after)
     if before is None or before.reservation.data_reservation is not after.reservation.data_reservation:

@@ -12,10 +12,10 @@ import msgspec
 from ...bcdb import next_origin, origin_name
 from ...errors import InputError, PermissionDenied, Problem, SchemaError
 from ...models import FOLDER
-from ...rules import Case, Purpose, signers_of, with_fields, without_logs, without_secrets
+from ...rules import Purpose, ReservationState, signers_of, with_fields, without_logs, without_secrets
 from ...rules.reservation._reports import without_reasons
-from ...schema import Block, Blocks, Reference, Registry, Schema, read_blocks
-from ...schema._conversion import Conversion, Refusal, read_date, to_unix_time
+from ...schema import DocstringSchemas, Registry, Schema, SchemaBlock, SchemaReference, read_blocks
+from ...schema._conversion import Conversion, InvalidValue, read_date, to_unix_time
 
 OWN_NAMESPACE = "tfgrid.workloadmanager"
 
@@ -28,21 +28,21 @@ class Access(StrEnum):
     operator = "operator"  # the operator alone
 
 
-class Call(msgspec.Struct, frozen=True):
-    """The declaration of a call."""
+class CallDeclaration(msgspec.Struct, frozen=True):
+    """What the docstring of a call declares: its name, its arguments, and who can make it."""
 
     name: str  # the name of the call, and of the actor's public method
     aliases: tuple[str, ...]  # other names of the call
     help: str  # the docstring without its blocks
     required: tuple[str, ...]  # the arguments that have to be given
     optional: tuple[str, ...]  # the other arguments
-    blocks: Blocks  # the blocks of the docstring
+    blocks: DocstringSchemas  # the blocks of the docstring
     access: Access  # who may make it through a server
     parts: Mapping[str, str] = {}  # further schemas that the blocks refer to, as texts by their urls
     positional: tuple[str, ...] = ()  # the arguments that can be given without their names, in this order
 
 
-class Schemas(NamedTuple):
+class CallSchemas(NamedTuple):
     """The schemas of a call: of its arguments, and of its reply."""
 
     input: Schema
@@ -74,7 +74,7 @@ def convert_epoch(arguments: Mapping[str, Any], clock: Callable[[], int] | None 
         return arguments
     epoch = arguments["epoch"]
     if isinstance(epoch, str) and epoch.strip():
-        with suppress(Refusal):  # which the schema reports
+        with suppress(InvalidValue):  # which the schema reports
             epoch = read_date(epoch, Conversion(clock=clock))
     return {**arguments, "epoch": to_unix_time(epoch)}
 
@@ -87,12 +87,12 @@ def larger_reply(call: str, arguments: Mapping[str, object]) -> str:
 
 def read_call(
     name: str, docstring: str | None, function: Callable[..., object], *, access: Access, aliases: tuple[str, ...] = ()
-) -> Call:
+) -> CallDeclaration:
     """Read the declaration of a call from a docstring with its blocks, and from the function that answers it."""
     blocks = read_blocks(docstring or "")
     parameters = inspect.signature(function).parameters.values()
     arguments = {one.name: one.default is one.empty for one in parameters if one.kind is one.KEYWORD_ONLY}
-    return Call(
+    return CallDeclaration(
         name=name,
         aliases=aliases,
         help=blocks.help,
@@ -110,7 +110,7 @@ def add_replies(registry: Registry) -> None:
         registry.add_text(text, source="_replies.toml", documents=False)
 
 
-def schemas_of(call: Call, registry: Registry, *, namespace: str = OWN_NAMESPACE) -> Schemas:
+def schemas_of(call: CallDeclaration, registry: Registry, *, namespace: str = OWN_NAMESPACE) -> CallSchemas:
     """Register the blocks of a call, and return their schemas. Idempotent.
 
     ``namespace`` is the author and package with which the urls of the blocks begin. `SchemaError` says that a block is
@@ -125,16 +125,18 @@ def schemas_of(call: Call, registry: Registry, *, namespace: str = OWN_NAMESPACE
     if fields != parameters:
         different = ", ".join(sorted(fields ^ parameters))
         raise SchemaError(f"the fields of the block 'in' of {call.name} and the parameters differ in {different}")
-    return Schemas(schema, _block_schema(call, registry, namespace, "out", call.blocks.output))
+    return CallSchemas(schema, _block_schema(call, registry, namespace, "out", call.blocks.output))
 
 
-def _block_schema(call: Call, registry: Registry, namespace: str, name: str, block: Block | None) -> Schema:
+def _block_schema(
+    call: CallDeclaration, registry: Registry, namespace: str, name: str, block: SchemaBlock | None
+) -> Schema:
     source = f"the docstring of {call.name}"
     if block is None:
         raise SchemaError(f"{source} has no block '{name}': write ```{name}, a line for each field, if any, and ```")
     url = f"actors.{namespace}.{call.name}.{name}"
     added = registry.add_block(block.text, url=url, source=source, line=block.line)
-    if isinstance(added, Reference):
+    if isinstance(added, SchemaReference):
         wanted = [("", added.url, added.line)]
     else:
         wanted = [(field.name, field.reference, field.line) for field in added.properties if field.reference]
@@ -143,7 +145,7 @@ def _block_schema(call: Call, registry: Registry, namespace: str, name: str, blo
             referenced = registry.get(reference)
         except InputError as error:
             raise SchemaError.of([Problem(error.message, path=path, source=source, line=at)]) from error
-    return referenced if isinstance(added, Reference) else added
+    return referenced if isinstance(added, SchemaReference) else added
 
 
 class Role(StrEnum):
@@ -219,7 +221,7 @@ def _refused(message: str, role: str) -> PermissionDenied:
     return PermissionDenied(f"{message}: {how}", next_step=typed, advice=how)
 
 
-def check_access(call: Call, caller: Caller) -> None:
+def check_access(call: CallDeclaration, caller: Caller) -> None:
     """Refuse a caller who is not allowed to make a call."""
     if caller.role in _ALLOWED[call.access]:
         return
@@ -271,17 +273,17 @@ def sees_queues(caller: Caller) -> bool:
     return caller.role in _TRUSTED
 
 
-def sees_secrets(caller: Caller, case: Case) -> bool:
+def sees_secrets(caller: Caller, case: ReservationState) -> bool:
     """Return whether a caller can see the private parts of a reservation: options, environments, quoted logs."""
     return caller.role in _TRUSTED or (caller.role is Role.user and takes_part(case, caller.tid))
 
 
-def with_visible_results(caller: Caller, case: Case) -> Case:
+def with_visible_results(caller: Caller, case: ReservationState) -> ReservationState:
     """Return a case with the results and reasons that a caller may read. Rules can still be applied to it."""
     return case if sees_secrets(caller, case) else without_reasons(without_logs(case))
 
 
-def as_seen_by(caller: Caller, case: Case) -> Case:
+def as_seen_by(caller: Caller, case: ReservationState) -> ReservationState:
     """Return a case as a caller may see it: without secrets, unless the caller takes part in the reservation.
 
     Do not apply rules to a case without secrets: it lacks signatures that they need.
@@ -291,14 +293,14 @@ def as_seen_by(caller: Caller, case: Case) -> Case:
     return with_fields(case, reservation=without_secrets(case.reservation), options=(), proposal=None)
 
 
-def handed_out(caller: Caller, case: Case) -> Case:
+def handed_out(caller: Caller, case: ReservationState) -> ReservationState:
     """Return a case as a caller may see its workloads. A node needs the secrets of its own workloads.
 
-    Check with `own_node` or `Case.check_placed` first that they are its own.
+    Check with `own_node` or `ReservationState.check_placed` first that they are its own.
     """
     return case if caller.role is Role.node else as_seen_by(caller, case)
 
 
-def takes_part(case: Case, tid: int) -> bool:
+def takes_part(case: ReservationState, tid: int) -> bool:
     """Return whether a threebot is customer, signer or farmer of a reservation."""
     return any(tid in signers_of(case, purpose) for purpose in Purpose)

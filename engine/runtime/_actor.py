@@ -43,7 +43,7 @@ class Envelope(NamedTuple):
     reply_to: Reply | None = None
 
 
-class Postponed(Future[Any]):
+class PostponedReply(Future[Any]):
     """An answer that is delayed on purpose, as in a long poll. Metrics and warnings ignore its time."""
 
 
@@ -122,7 +122,7 @@ def is_stop_message(message: object) -> bool:
     return type(message).__module__ == messages.__name__ and not isinstance(message, _PROXY_MESSAGES)
 
 
-class Reference(pykka.ActorRef[Any]):
+class ActorReference(pykka.ActorRef[Any]):
     """A Pykka reference that raises `ActorStopped` instead of Pykka's own error."""
 
     def ask(self, message: Any, *, block: bool = True, timeout: float | None = None) -> Any:  # noqa: ANN401 - as Pykka
@@ -166,7 +166,7 @@ class Actor(pykka.ThreadingActor):
         self._meter = self.actor_inbox.meter
         self._slow_calls = RateLimit(SLOW_CALL)
         self._request = self._no_request = Request({})
-        self._reference = Reference(self)
+        self._reference = ActorReference(self)
 
     @property
     def actor_ref(self) -> pykka.ActorRef[Any]:
@@ -193,7 +193,7 @@ class Actor(pykka.ThreadingActor):
             self.actor_inbox.empty()
             raise
         else:
-            if isinstance(response, Postponed):
+            if isinstance(response, PostponedReply):
                 response.add_done_callback(partial(self.__pass_on, reply, request))
             elif isinstance(response, Future):
                 self._answer_later(reply, response, request, begun)

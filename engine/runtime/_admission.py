@@ -8,7 +8,7 @@ from collections.abc import Collection
 from ...bcdb import Filter
 from ...errors import PermissionDenied
 from ...rules import AVAILABLE, OPEN
-from ._access import Access, Call, Caller, Request, Role
+from ._access import Access, CallDeclaration, Caller, Request, Role
 from ._context import Context
 
 _STRANGER = Caller(Role.stranger)
@@ -64,7 +64,7 @@ def demote_outsider(context: Context, caller: Caller) -> Caller:
     return _STRANGER if is_outsider(context, caller) else caller
 
 
-def admit_request(context: Context, call: Call, request: Request) -> Caller:
+def admit_request(context: Context, call: CallDeclaration, request: Request) -> Caller:
     """Return as whom a request is answered. Refuse an outsider who asks for more than a stranger may."""
     caller = request.caller
     if not needs_admission(context, caller):

@@ -24,17 +24,17 @@ from ._access import (
     HOST,
     OWN_NAMESPACE,
     Access,
-    Call,
+    CallDeclaration,
     Caller,
+    CallSchemas,
     Request,
-    Schemas,
     add_replies,
     check_access,
     name_arguments,
     read_call,
     schemas_of,
 )
-from ._actor import Actor, Reference
+from ._actor import Actor, ActorReference
 from ._admission import admit_request
 from ._context import Context, id_of
 from ._declared import FilteredReply, ReplyFilter
@@ -43,7 +43,7 @@ from ._replies import Reply
 _DEADLOCK_INTERVAL = 0.01  # seconds between two checks whether an actor and the store's writer wait for each other
 
 
-class _CallReference(Reference):
+class _CallReference(ActorReference):
     """A reference that keeps the store's writer from waiting for itself, as a listener that signs would."""
 
     def __init__(self, actor: Actor, store: Store) -> None:
@@ -91,7 +91,7 @@ class CallActor(Actor):
         context: what the host provides.
     """
 
-    _call: ClassVar[Call]
+    _call: ClassVar[CallDeclaration]
     _service: ClassVar[str] = "workloads"  # for our own calls, or else ``directory`` or ``phonebook``
     _aliases: ClassVar[tuple[str, ...]] = ()
     _positional: ClassVar[tuple[str, ...]] = ()  # the arguments that callers can give without their names, in order
@@ -140,7 +140,7 @@ class CallActor(Actor):
             self.__reply_filter = ReplyFilter(self._call.name, context.registry, self._output, model_urls)
 
     @cached_property
-    def __schemas(self) -> Schemas:
+    def __schemas(self) -> CallSchemas:
         return self.__read_blocks(self._context.registry)
 
     @cached_property
@@ -243,7 +243,7 @@ class CallActor(Actor):
         return refusal
 
 
-def call_of(actor_class: type[CallActor]) -> Call:
+def call_of(actor_class: type[CallActor]) -> CallDeclaration:
     """Return the declaration of an actor's call."""
     return actor_class._call  # noqa: SLF001 - private, so that a proxy has only the call
 

@@ -13,11 +13,11 @@ from ...errors import NotFound, WorkloadManagerError
 from ...rules import KnownEntries, Settings, node_key
 from ...schema import Registry
 from ._access import OWN_NAMESPACE
-from ._documents import Documents
+from ._documents import ReservationCodec
 from ._lookups import Directory, NodeLookup, Phonebook, UserLookup, find_each
 from ._metrics import Feed, Meters
 from ._past_payments import PastPayments
-from ._tasks import Tasks
+from ._tasks import TaskIndex
 
 NAMED = frozenset({"node_id", "farm_id", "tid", "customer_tid"})
 """The arguments that hold the id of a user, a farm or a node."""
@@ -41,15 +41,15 @@ class Context:
     services: Mapping[str, str] = field(default_factory=dict, repr=False)  # URLs that send notifications, by name
     users: UserLookup = field(init=False, repr=False)
     nodes: NodeLookup = field(init=False, repr=False)
-    documents: Documents = field(init=False)
-    tasks: Tasks = field(init=False, repr=False)
+    documents: ReservationCodec = field(init=False)
+    tasks: TaskIndex = field(init=False, repr=False)
     past_payments: PastPayments = field(init=False, repr=False, default_factory=PastPayments)
 
     def __post_init__(self) -> None:
         self.users = UserLookup(self.phonebook)
         self.nodes = NodeLookup(self.directory)
-        self.documents = Documents(self.registry)
-        self.tasks = Tasks(self.documents)
+        self.documents = ReservationCodec(self.registry)
+        self.tasks = TaskIndex(self.documents)
 
     @property
     def namespace(self) -> str:

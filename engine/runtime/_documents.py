@@ -12,14 +12,14 @@ from ...bcdb import Record
 from ...errors import InputError, Internal
 from ...rules import (
     FULL,
-    Answer,
-    Case,
+    Approval,
     NextAction,
     Options,
+    PendingRevision,
     Placement,
-    Progress,
-    Proposal,
+    ProgressMessage,
     Reservation,
+    ReservationState,
     ResultState,
     Sites,
     Terms,
@@ -38,7 +38,7 @@ _ALARMS = (FULL, STALLED, TAKEN_PORTS, CERTIFICATE_ENDS)
 """What the result of a workload that runs contains if its customer has to act."""
 
 
-class History:
+class HistoryCodec:
     """Encodes and decodes entries of the history."""
 
     def __init__(self, registry: Registry) -> None:
@@ -65,7 +65,7 @@ class History:
 
 
 class _Proposal(msgspec.Struct, frozen=True, array_like=True):
-    """A `Proposal` with its data encoded."""
+    """A `PendingRevision` with its data encoded."""
 
     number: int
     digest: str
@@ -73,17 +73,19 @@ class _Proposal(msgspec.Struct, frozen=True, array_like=True):
     data: msgspec.Raw
     options: Options
     delete_data: tuple[int, ...]
-    agreed: tuple[Answer, ...]
+    agreed: tuple[Approval, ...]
     sites: Sites = ()
 
 
 class _Body(msgspec.Struct, frozen=True, array_like=True):
+    """The stored form of a reservation."""
+
     farmers: tuple[int, ...]
     placements: tuple[Placement, ...]
     reporters: tuple[str, ...]
     reservation: msgspec.Raw
     # These are left out if they are empty:
-    progress: tuple[Progress, ...] = ()
+    progress: tuple[ProgressMessage, ...] = ()
     terms: Terms = Terms()
     options: Options = ()
     proposal: _Proposal | None = None
@@ -102,7 +104,7 @@ def _decode(body: bytes) -> _Body:
     return _decode_map(body) if body < b"\x90" else _decode_list(body)  # short maps begin with 8x, short lists with 9x
 
 
-def _body_of(case: Case, reservation: msgspec.Raw, proposal: _Proposal | None) -> object:
+def _body_of(case: ReservationState, reservation: msgspec.Raw, proposal: _Proposal | None) -> object:
     parts = (case.farmers, case.placements, case.reporters, reservation)
     if case.options or case.terms.changes:
         return _NamedBody(*parts, case.progress, case.terms, case.options, proposal)
@@ -112,6 +114,8 @@ def _body_of(case: Case, reservation: msgspec.Raw, proposal: _Proposal | None) -
 
 
 class _State(msgspec.Struct):
+    """The stored form of a reservation, as far as its state needs it."""
+
     state: int = int(ResultState.error)
     data_json: str = ""
 
@@ -126,7 +130,7 @@ class _Part(msgspec.Struct):
 _decode_part = msgspec.msgpack.Decoder(_Part).decode
 
 
-class Documents:
+class ReservationCodec:
     """Converts reservations between their objects and the records in the store."""
 
     def __init__(self, registry: Registry) -> None:
@@ -135,9 +139,9 @@ class Documents:
         self.result: Schema = registry.get("tfgrid.workloads.reservation.result.1")
         self.signature: Schema = registry.get("tfgrid.workloads.reservation.signing.signature.1")
         self.workload: Schema = registry.get("tfgrid.workloads.reservation.workload.1")
-        self.history = History(registry)
+        self.history = HistoryCodec(registry)
 
-    def record(self, case: Case) -> Record:
+    def record(self, case: ReservationState) -> Record:
         """Return the record of a case for the store."""
         reservation = case.reservation
         stored = msgspec.Raw(self.reservation.encode(cast("msgspec.Struct", reservation)))
@@ -155,7 +159,7 @@ class Documents:
             body=_encode(_body_of(case, stored, proposal)),
         )
 
-    def case(self, record: Record) -> Case:
+    def case(self, record: Record) -> ReservationState:
         """Return the case of a record. Raises `Internal` if it is damaged."""
         try:
             body = _decode(record.body)
@@ -163,15 +167,15 @@ class Documents:
             proposal = None
             if body.proposal:
                 data = self.data.decode(bytes(body.proposal.data))
-                proposal = Proposal(**msgspec.structs.asdict(body.proposal) | {"data": data})
+                proposal = PendingRevision(**msgspec.structs.asdict(body.proposal) | {"data": data})
         except (msgspec.MsgspecError, InputError, UnicodeDecodeError, RecursionError) as error:
             raise _unreadable(record.id) from error
         if len(body.reporters) != len(reservation.results):
             raise _unreadable(record.id)
         parts = body.farmers, body.placements, body.reporters, body.progress, body.terms, body.options
-        return Case(reservation, *parts, proposal)
+        return ReservationState(reservation, *parts, proposal)
 
-    def for_reply(self, case: Case, *, current: bool = False) -> Case:
+    def for_reply(self, case: ReservationState, *, current: bool = False) -> ReservationState:
         """Return a case for a reply, with the data of the first text, which its signatures cover.
 
         With ``current``, it has the data of the current revision instead. Do not apply rules to the result.
@@ -214,7 +218,12 @@ class Documents:
             return False
         terms = body.terms
         is_quiet = not (
-            terms.requests or terms.retries or terms.stopped or terms.lost or terms.dropped or terms.changes
+            terms.requests
+            or terms.retries
+            or terms.stop_times
+            or terms.lost_nodes
+            or terms.refunded_nodes
+            or terms.changes
         )
         does_run = len(results) == len(body.placements) and all(result.state == ResultState.ok for result in results)
         if terms.suspended or terms.suspensions or terms.pauses or terms.backups or terms.renewal:
@@ -222,7 +231,7 @@ class Documents:
         has_alarm = any(alarm in result.data_json for result in results for alarm in _ALARMS)
         return is_quiet and does_run and not has_alarm
 
-    def readable(self, record: Record) -> Case | None:
+    def readable(self, record: Record) -> ReservationState | None:
         """Return the case of a record for a list; None if it is damaged, which is logged."""
         try:
             return self.case(record)

@@ -43,7 +43,7 @@ class Meter:
         self.refused[kind if kind in self.refused else _OTHER] += 1
 
 
-class Polls:
+class PollTimes:
     """When each node polled last: in ``seen`` by `time.monotonic`, and in ``times`` as Unix time.
 
     ``left_out`` counts polls of further nodes after the limit was reached. ``waiting`` is the number of polls that
@@ -96,7 +96,7 @@ class Meters:
     """The metrics of all calls, by name, and the last poll of each node."""
 
     def __init__(self) -> None:
-        self.polls = Polls()
+        self.polls = PollTimes()
         self._by_name: dict[str, Meter] = {}
 
     def of(self, name: str) -> Meter:
@@ -133,12 +133,12 @@ ELSEWHERE = 0
 """The reservation id that stands for changes whose events are not known, such as those that are in no history."""
 
 
-class Happened(NamedTuple):
-    """An event that a reservation accepted."""
+class FeedEvent(NamedTuple):
+    """An event that a reservation has accepted, as subscribers get it."""
 
     number: int  # its position in the feed
     reservation_id: int  # the reservation, or `ELSEWHERE`
-    entry: bytes  # the history entry, for `Documents.history.decode`; empty for `ELSEWHERE`
+    entry: bytes  # the history entry, for `ReservationCodec.history.decode`; empty for `ELSEWHERE`
 
 
 class Feed:
@@ -153,7 +153,7 @@ class Feed:
     def __init__(self, limit: int = 10_000) -> None:
         self.number = 0
         self._limit = limit
-        self._latest: deque[Happened] = deque(maxlen=limit)
+        self._latest: deque[FeedEvent] = deque(maxlen=limit)
         self._append_lock = Lock()
         self._read_lock = Lock()
         self._store: Store | None = None
@@ -193,7 +193,7 @@ class Feed:
                 self._append(entries or [])
         return self.number
 
-    def after(self, number: int) -> list[Happened] | None:
+    def after(self, number: int) -> list[FeedEvent] | None:
         """Return the events after a number, the oldest first; None if the feed no longer has them."""
         if self._store is None:
             return None
@@ -213,7 +213,7 @@ class Feed:
         with self._append_lock:
             for reservation_id, entry in entries:
                 self.number += 1
-                self._latest.append(Happened(self.number, reservation_id, entry))
+                self._latest.append(FeedEvent(self.number, reservation_id, entry))
 
     def _wake_all(self) -> None:
         for wake in tuple(self._listeners):

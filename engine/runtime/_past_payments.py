@@ -7,13 +7,15 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...rules import Bill, Case, list_bills, with_fields
+from ...rules import Bill, ReservationState, list_bills, with_fields
 
 _MAX_RESERVATIONS = 256
 
 
 class _Entry(NamedTuple):
-    case: Case  # without what nodes report
+    """The cached payments of one reservation."""
+
+    case: ReservationState  # without what nodes report
     now: int
     bills: list[Bill]
     past: list[Struct | None]  # the payment of each bill whose time was over then
@@ -27,7 +29,7 @@ class PastPayments:
         self._lock = Lock()
         self._entries: dict[int, _Entry] = {}  # by reservation id, the least recently used first
 
-    def list_payments(self, case: Case, now: int, build: Callable[[Bill], Struct]) -> list[Struct]:
+    def list_payments(self, case: ReservationState, now: int, build: Callable[[Bill], Struct]) -> list[Struct]:
         """Return a new object for each bill of a reservation. ``build`` makes one as it stands ``now``."""
         if len(case.terms.requests) < 2:
             return [build(bill) for bill in list_bills(case)]

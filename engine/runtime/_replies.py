@@ -45,6 +45,8 @@ _Answers = list[Callable[[], None]]  # each sets the outcome of a future
 
 
 class _Batch(NamedTuple):
+    """The answers that wait for one event loop."""
+
     loop: asyncio.AbstractEventLoop
     answers: _Answers
     timer: asyncio.TimerHandle  # passes the answers on if the actor stays busy

@@ -1,12 +1,12 @@
 """Finds the reservation that has taken the place of an app, after a move or a restore."""
 
 from ...bcdb import Filter, Reader
-from ...rules import Case, NextAction
+from ...rules import NextAction, ReservationState
 from ...rules.reservation._relatives import has_its_data, may_be_replaced
-from ._documents import Documents
+from ._documents import ReservationCodec
 
 
-def find_successor_id(documents: Documents, reader: Reader, case: Case) -> int:
+def find_successor_id(documents: ReservationCodec, reader: Reader, case: ReservationState) -> int:
     """Return the id of the latest deployed reservation that has replaced a stopped app and has its data; else 0."""
     if not may_be_replaced(case):
         return 0

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from ...bcdb import Filter, Reader, Record, Transaction
 from ...rules import OPEN, NextAction, Task, ends_soon, tasks_of
 from ...rules.reservation._relatives import may_be_replaced
-from ._documents import Documents
+from ._documents import ReservationCodec
 from ._successors import find_successor_id
 
 REFUNDS = "reservation_refund"
@@ -33,7 +33,7 @@ class TaskRow(NamedTuple):
     task: Task
 
 
-class Waiting(NamedTuple):
+class WaitingReservation(NamedTuple):
     """A waiting reservation: its state, since when, and until when."""
 
     order: tuple[bool, bool, int]  # the `urgency` of its most urgent task
@@ -44,8 +44,8 @@ class Waiting(NamedTuple):
     customer_tid: int
 
 
-class Tasks:
-    """The tasks that have begun. After the first update, it reads only reservations that have changed.
+class TaskIndex:
+    """An index of what people and nodes have to do next. After its first update, it reads only what has changed.
 
     Use it through `current_tasks`, which holds its lock.
 
@@ -56,7 +56,7 @@ class Tasks:
         totals: the number of reservations in each state.
     """
 
-    def __init__(self, documents: Documents) -> None:
+    def __init__(self, documents: ReservationCodec) -> None:
         self.lock = Lock()
         self.now = 0
         self.totals: Mapping[int, int] = {}
@@ -66,7 +66,7 @@ class Tasks:
 
     def _clear(self) -> None:
         self.by_actor = defaultdict[tuple[str, str], list[TaskRow]](list)
-        self.by_urgency: tuple[list[Waiting], list[Waiting]] = ([], [])
+        self.by_urgency: tuple[list[WaitingReservation], list[WaitingReservation]] = ([], [])
         self._rows: dict[int, list[tuple[list[Any], Any]]] = {}  # the rows of each reservation, with their lists
         self._changes_at: dict[int, int] = {}  # when the next task of a reservation begins, or becomes urgent
         self._timers: list[tuple[int, int]] = []  # the same as a heap, which also has outdated times
@@ -148,7 +148,7 @@ class Tasks:
             if some:
                 order = min(urgency(task, self.now) for task in some)
                 details = NextAction(record.state).name, since(), tasks[0].until, record.customer_tid
-                yield waiting, Waiting(order, record.id, *details)
+                yield waiting, WaitingReservation(order, record.id, *details)
 
 
 def paying_tasks(tasks: Iterable[Task], customer_tid: int) -> list[Task]:

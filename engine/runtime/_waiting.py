@@ -15,7 +15,7 @@ import msgspec
 from ...common.greenlets import check_patch, halt_if_forked
 from ...errors import InputError, WorkloadManagerError
 from ._access import Request
-from ._actor import Postponed
+from ._actor import PostponedReply
 from ._context import Context
 from ._metrics import RateLimit
 
@@ -63,10 +63,12 @@ def _end_of(seconds: float) -> float:
 
 
 class _Poll(msgspec.Struct, frozen=True):
+    """A node's long poll that waits for work."""
+
     node_id: str
     look: Callable[[], object | None]  # returns the reply, or None while there is no work
     empty: object  # the reply without work
-    answer: Postponed
+    answer: PostponedReply
     tools: bool  # whether a question in the mailbox ends it
 
 
@@ -101,9 +103,9 @@ class WaitingPolls:
         *,
         since: int,
         tools: bool = False,
-    ) -> tuple[Postponed, Callable[[], None]]:
+    ) -> tuple[PostponedReply, Callable[[], None]]:
         """Keep a poll that found no work in the round ``since``. Return its answer, and what ends it early."""
-        poll = _Poll(node_id, look, empty, Postponed(), tools)
+        poll = _Poll(node_id, look, empty, PostponedReply(), tools)
         number = next(self._numbers)
         if self._thread.ident is None:
             check_patch()

@@ -7,20 +7,20 @@ from functools import partial
 from ... import rules
 from ...bcdb import Filter, Transaction
 from ...errors import Conflict
-from ...rules import Case, KnownEntries, NextAction
+from ...rules import KnownEntries, NextAction, ReservationState
 from ...rules.lifecycle._accept_rules import list_lenders
 from ...rules.lifecycle._events import CreditDrawn
 from ...rules.money._bills import ACCEPTED_AS_PREPAID
 from ...rules.money._draws import are_covered, compare_draws
 from ..allocation._acceptances import find_acceptance, read_amount, rules_for
 from ..runtime._context import Context
-from ._changes import Cause, accept_by_rule, current_case, in_parts, record_of, retry_waiting, write_step
+from ._changes import ChangeCause, accept_by_rule, current_case, in_parts, record_of, retry_waiting, write_step
 from ._reading import reading
 
 _STATES = (int(NextAction.pay), int(NextAction.deploy))
 
 
-def with_accepted(context: Context, case: Case) -> Case:
+def with_accepted(context: Context, case: ReservationState) -> ReservationState:
     """Preview what the farmers' rules would accept of a reservation, once its signers have signed.
 
     The reservation need not be stored. Nothing is stored, and its state stays.
@@ -36,7 +36,9 @@ def with_accepted(context: Context, case: Case) -> Case:
     return case
 
 
-def reuse_credit(context: Context, transaction: Transaction, case: Case, cause: Cause) -> Case:
+def reuse_credit(
+    context: Context, transaction: Transaction, case: ReservationState, cause: ChangeCause
+) -> ReservationState:
     """Start what has waited beyond a limit of credit, after a confirmed payment. Return the paid reservation."""
     lenders = list_lenders(case)
     if not lenders:
@@ -49,7 +51,9 @@ def reuse_credit(context: Context, transaction: Transaction, case: Case, cause: 
     return context.documents.case(record_of(transaction, case.reservation.id))
 
 
-def spend_deposit(context: Context, transaction: Transaction, farmer: int, customer: int, cause: Cause) -> list[int]:
+def spend_deposit(
+    context: Context, transaction: Transaction, farmer: int, customer: int, cause: ChangeCause
+) -> list[int]:
     """Pay from a balance that has risen: first what waits, and then what runs on credit. Return the started ids."""
     started = retry_waiting(context, transaction, farmer, customer, cause)
     for number in list(transaction.find_ids(Filter(customer_tid=customer, states=(int(NextAction.deploy),)))):
@@ -59,7 +63,9 @@ def spend_deposit(context: Context, transaction: Transaction, farmer: int, custo
     return started
 
 
-def draw_credit(context: Context, transaction: Transaction, case: Case, cause: Cause) -> Case:
+def draw_credit(
+    context: Context, transaction: Transaction, case: ReservationState, cause: ChangeCause
+) -> ReservationState:
     """Pay a stored reservation's bills on credit from the balances that cover them, oldest first, and return it."""
     periods = [bill.period for bill in rules.list_bills(case) if bill.period.state is rules.PaymentState.credit]
     for period in dict.fromkeys(periods):
@@ -68,11 +74,11 @@ def draw_credit(context: Context, transaction: Transaction, case: Case, cause: C
         offering = {node_id for node_id, rule in known.accept_rules.items() if rule.prepaid}
         if nodes - offering or set(known.farmers.values()) != {period.farmer}:
             continue
-        acceptance = rules.Acceptance(period.farmer, period.number, ACCEPTED_AS_PREPAID, cause.now)
+        acceptance = rules.AutoAcceptance(period.farmer, period.number, ACCEPTED_AS_PREPAID, cause.now)
         with suppress(Conflict):  # it has ended
             step = rules.apply(case, CreditDrawn(acceptance, period.revision), cause.deadline_time)
             if are_covered(compare_draws(case, step.case), partial(read_amount, transaction)):
-                by_rule = Cause(acceptance.rule, str(period.farmer), cause.now, cause.deadline_time)
+                by_rule = ChangeCause(acceptance.rule, str(period.farmer), cause.now, cause.deadline_time)
                 case = write_step(context, transaction, step, by_rule, before=case)
     return case
 
@@ -87,7 +93,7 @@ def accept_waiting(context: Context, node_ids: Collection[str]) -> list[int]:
         cases = [case for case in map(context.documents.readable, records) if case and rules.awaited_farmers(case)]
     for case in cases:
         waiting[case.reservation.id] = rules_for(context, {each.node_id for each in case.placements})
-    cause = Cause("", "", context.clock(), context.deadline_time())
+    cause = ChangeCause("", "", context.clock(), context.deadline_time())
 
     def change(reservation_ids: list[int], transaction: Transaction) -> list[int]:
         changed = []

@@ -13,19 +13,29 @@ from ... import rules
 from ...bcdb import Reader, Transaction
 from ...bcdb._restored import read_unconfirmed_id
 from ...errors import Conflict, InputError
-from ...rules import Case, KnownEntries, NextAction, Purpose, Reservation, Stamp, Step, WorkloadKind, with_fields
+from ...rules import (
+    KnownEntries,
+    NextAction,
+    Purpose,
+    Reservation,
+    ReservationState,
+    Transition,
+    WorkloadKind,
+    WorkloadVersion,
+    with_fields,
+)
 from ...rules.lifecycle._paying import add_waiting_time
 from ...rules.lifecycle._recovering import recover_deployment, recover_revision
 from ...rules.validation._known import add_private_terms
 from ..allocation._capacity import forget_claims
-from ..allocation._forgotten import Forgotten, is_verified, verify_reported_text
+from ..allocation._forgotten import ForgottenReservation, is_verified, verify_reported_text
 from ..allocation._reservation_names import find_replaced
 from ..indexes._updates import update_derived
 from ..runtime._context import Context
 from ._accepting import draw_credit
-from ._changes import Cause, SingleUse, use_signature, write_step
+from ._changes import ChangeCause, SingleUseSignature, use_signature, write_step
 from ._inventories import find_stored_case, is_deployed, replace_entry
-from ._revisions import Revision, store_revision
+from ._revisions import SignedRevision, store_revision
 from ._submission import Submission, read_submission
 
 _KEY = re.compile(r"[0-9a-f]{64}")
@@ -35,12 +45,12 @@ class Adoption(msgspec.Struct, frozen=True):
     """A forgotten reservation whose latest text is verified."""
 
     context: Context
-    reports: Mapping[str, Forgotten]  # by node id
-    latest: Forgotten  # the report that is believed
+    reports: Mapping[str, ForgottenReservation]  # by node id
+    latest: ForgottenReservation  # the report that is believed
     submission: Submission  # its text
     known: KnownEntries  # its nodes
 
-    def store(self, cause: Cause, transaction: Transaction) -> Case:
+    def store(self, cause: ChangeCause, transaction: Transaction) -> ReservationState:
         """Bring the stored reservation up to date, and ask its nodes for their results again."""
         if self.latest.reservation_id > read_unconfirmed_id(transaction) or self.latest.created > cause.now:
             raise Conflict(f"reservation {self.latest.reservation_id} cannot be from before the restore")
@@ -52,14 +62,14 @@ class Adoption(msgspec.Struct, frozen=True):
             case = self._revise(transaction, case)
         if case is not before:
             rows = tuple(placement.row for placement in case.not_yet_deleted())
-            case = write_step(self.context, transaction, Step(case, enqueue=rows), cause, before=before)
+            case = write_step(self.context, transaction, Transition(case, enqueue=rows), cause, before=before)
             case = draw_credit(self.context, transaction, case, cause)
         for node_id, report in self.reports.items():
             replace_entry(transaction, node_id, report, None)
         forget_claims(transaction)
         return case
 
-    def _insert(self, transaction: Transaction) -> Case:
+    def _insert(self, transaction: Transaction) -> ReservationState:
         """Store the reservation as it was registered, still without its signature."""
         context = self.context
         latest = self.latest
@@ -86,7 +96,7 @@ class Adoption(msgspec.Struct, frozen=True):
         if find_replaced(context, transaction, latest.customer_tid, extras):
             terms = with_fields(terms, replaces=extras.replaces)
         if extras.grace and (grace := rules.decide_grace(data, known.availability, known.graces)):
-            terms = with_fields(terms, grace=grace, priced=latest.created)
+            terms = with_fields(terms, grace=grace, priced_from=latest.created)
         case = rules.open_case(
             reservation,
             farmers=farmers,
@@ -99,31 +109,35 @@ class Adoption(msgspec.Struct, frozen=True):
         update_derived(transaction, None, case)
         return case
 
-    def _deploy(self, transaction: Transaction, case: Case, now: int) -> Case:
+    def _deploy(self, transaction: Transaction, case: ReservationState, now: int) -> ReservationState:
         self._require_reports({each.node_id for each in case.placements if each.kind != WorkloadKind.network})
         signature = case.reservation.customer_signature
         if not signature:
             signature = self.latest.first_signature
             verification = _verify(self.context, self.latest, 1, case.reservation.json, signature)
-            single_use = SingleUse(self.latest.customer_tid, verification.digest, Purpose.customer)
+            single_use = SingleUseSignature(self.latest.customer_tid, verification.digest, Purpose.customer)
             if verification.form != "bound":  # it does not name the id, so a node could claim it for any
                 use_signature(self.context, transaction, case.reservation.id, single_use)
         # Nobody knows any more when it was paid, so its time counts from the latest moment at which that was possible.
         latest_start = min(now, self.latest.since or now, case.reservation.data_reservation.expiration_provisioning)
         return recover_deployment(add_waiting_time(case, latest_start), signature, now)
 
-    def _revise(self, transaction: Transaction, case: Case) -> Case:
+    def _revise(self, transaction: Transaction, case: ReservationState) -> ReservationState:
         latest = self.latest
         data, extras, _, _ = self.submission
         digest = rules.digest_of(latest.json)
-        proposal = rules.Proposal(latest.revision, digest, latest.since, data, extras.options, sites=extras.sites)
+        proposal = rules.PendingRevision(
+            latest.revision, digest, latest.since, data, extras.options, sites=extras.sites
+        )
         plan = rules.plan_of(case, proposal)
         self._require_reports({node_id for step in plan if step.kind != "network" for node_id in step.node_ids})
-        stamps: dict[tuple[str, int], Stamp] = {}
+        stamps: dict[tuple[str, int], WorkloadVersion] = {}
         for node_id, report in self.reports.items():
             if report.revision == latest.revision:
                 stamps |= {(node_id, workload_id): stamp for workload_id, stamp in report.stamps.items()}
-        store_revision(transaction, case, Revision(latest.revision, latest.since, latest.json, latest.signature, plan))
+        store_revision(
+            transaction, case, SignedRevision(latest.revision, latest.since, latest.json, latest.signature, plan)
+        )
         event = rules.Proposed(proposal, "", self.known.tariffs, self.known.free_nodes)
         return recover_revision(case, event, stamps)
 
@@ -134,7 +148,9 @@ class Adoption(msgspec.Struct, frozen=True):
             raise Conflict(f"{message}; wait until it is online", next_step=f"node show {silent[0]}")
 
 
-def choose_credible(context: Context, reader: Reader, reports: Mapping[str, Forgotten]) -> Mapping[str, Forgotten]:
+def choose_credible(
+    context: Context, reader: Reader, reports: Mapping[str, ForgottenReservation]
+) -> Mapping[str, ForgottenReservation]:
     """Return the reports about one reservation id that can be true, by node id. Any farmer's node can claim any id.
 
     The store, or a text that the customer has signed, says which nodes a reservation has. Without either, no report
@@ -157,18 +173,20 @@ def choose_credible(context: Context, reader: Reader, reports: Mapping[str, Forg
     return credible or reports
 
 
-def _list_nodes(context: Context, report: Forgotten) -> set[str]:
+def _list_nodes(context: Context, report: ForgottenReservation) -> set[str]:
     """Return the nodes in the text of a report; none if it has no text."""
     data = read_submission(context, None, report.json).data
     return {placement.node_id for placement in rules.placements_of(data)}
 
 
-def choose_latest(reports: Mapping[str, Forgotten]) -> Forgotten:
+def choose_latest(reports: Mapping[str, ForgottenReservation]) -> ForgottenReservation:
     """Return the report with the highest revision, and of those one with its texts."""
     return max(reports.values(), key=lambda report: (report.revision, bool(report.json), bool(report.first_json)))
 
 
-def prepare_adoption(context: Context, reports: Mapping[str, Forgotten], latest: Forgotten) -> Adoption:
+def prepare_adoption(
+    context: Context, reports: Mapping[str, ForgottenReservation], latest: ForgottenReservation
+) -> Adoption:
     """Verify the latest text of a reservation, and look up its nodes. ``reports`` are by node id."""
     if not latest.json:
         raise Conflict(f"its nodes have not sent the text of reservation {latest.reservation_id}; wait a minute")
@@ -182,11 +200,13 @@ def prepare_adoption(context: Context, reports: Mapping[str, Forgotten], latest:
     return Adoption(context, reports, latest, submission, context.parties((), _list_nodes(context, latest)))
 
 
-def _format_key(entry: Forgotten) -> str:
+def _format_key(entry: ForgottenReservation) -> str:
     return entry.customer_key if _KEY.fullmatch(entry.customer_key) else "HEX"
 
 
-def _verify(context: Context, entry: Forgotten, number: int, text: str, signature: str) -> rules.Verification:
+def _verify(
+    context: Context, entry: ForgottenReservation, number: int, text: str, signature: str
+) -> rules.Verification:
     """Verify that one of the customer's keys has signed the text of a revision."""
     if verification := verify_reported_text(context, entry, number, text, signature):
         return verification

@@ -14,10 +14,10 @@ from functools import partial
 import msgspec
 
 from ... import rules
-from ...bcdb import Expected, Filter, Reader, Record, SignatureUse, Transaction
+from ...bcdb import Filter, PrefetchHint, Reader, Record, SignatureUse, Transaction
 from ...bcdb._restored import read_unconfirmed_id
 from ...errors import Conflict, InputError, Internal, NotFound, PermissionDenied
-from ...rules import Case, DeadlinePassed, Event, Gwid, KnownEntries, Purpose, Step
+from ...rules import DeadlinePassed, Gwid, KnownEntries, Purpose, ReservationEvent, ReservationState, Transition
 from ...rules.lifecycle import _renewing as renewing
 from ...rules.lifecycle._crashing import is_repeated_run
 from ...rules.lifecycle._events import CustomerRefused, NodePaused, Resumed
@@ -55,7 +55,7 @@ _BATCH_SIZE = 64
 _UNBLOCKING = (Resumed, CustomerRefused, NodePaused, rules.NodeLost, rules.NodeFound)  # a rule can accept more then
 
 
-class SingleUse(msgspec.Struct, frozen=True):
+class SingleUseSignature(msgspec.Struct, frozen=True):
     """A signature that does not name its purpose, so it counts only once (``docs/reference/signatures.md``).
 
     ``digest`` is the SHA-256 of the signature, ``purpose`` its use in this call.
@@ -66,14 +66,14 @@ class SingleUse(msgspec.Struct, frozen=True):
     purpose: Purpose
 
 
-class Cause(msgspec.Struct, frozen=True):
+class ChangeCause(msgspec.Struct, frozen=True):
     """The cause of a change, for the history."""
 
     call: str  # the name of the call, or ``deadline``
     who: str  # the threebot id or node id of the caller; empty for a deadline
     now: int  # the time, in Unix time
     deadline_time: int = 0  # the time that deadlines follow
-    single_use: SingleUse | None = None  # the signature of the call, if it counts only once
+    single_use: SingleUseSignature | None = None  # the signature of the call, if it counts only once
 
 
 class ChangingCall(CallActor):
@@ -88,18 +88,24 @@ class ChangingCall(CallActor):
         with self._context.store.read() as reader:
             return record_of(reader, reservation_id)
 
-    def _by(self, who: object, single_use: SingleUse | None = None) -> Cause:
+    def _by(self, who: object, single_use: SingleUseSignature | None = None) -> ChangeCause:
         """Return this call as the cause of a change by a signer, a node or the operator."""
         context = self._context
-        return Cause(self._call.name, str(who), context.clock(), context.deadline_time(), single_use)
+        return ChangeCause(self._call.name, str(who), context.clock(), context.deadline_time(), single_use)
 
-    def _change[T](self, reservation_id: int, event: Event, cause: Cause, answer: Callable[[Case], T]) -> Future[T]:
+    def _change[T](
+        self, reservation_id: int, event: ReservationEvent, cause: ChangeCause, answer: Callable[[ReservationState], T]
+    ) -> Future[T]:
         """Apply an event to a reservation, as `change_one` does. Answer as `_submit` does."""
         change = partial(change_one, self._context, reservation_id, event, cause)
         return self._submit(change, answer, cause, reservation_id)
 
     def _submit[T](
-        self, change: Callable[[Transaction], Case], answer: Callable[[Case], T], cause: Cause, reservation_id: int = 0
+        self,
+        change: Callable[[Transaction], ReservationState],
+        answer: Callable[[ReservationState], T],
+        cause: ChangeCause,
+        reservation_id: int = 0,
     ) -> Future[T]:
         """Run a change that returns a reservation, and answer with the result of ``answer`` for it."""
         use = cause.single_use
@@ -108,12 +114,14 @@ class ChangingCall(CallActor):
         def run(transaction: Transaction) -> T:
             return answer(change(transaction))
 
-        expected = Expected(reservation_id=reservation_id, tid=tid, digest=digest)
+        expected = PrefetchHint(reservation_id=reservation_id, tid=tid, digest=digest)
         # ``more`` lets the store batch changes until this actor's inbox is empty.
         return self._context.store.submit(run, origin=self._request.number, expected=expected, more=True)
 
 
-def change_one(context: Context, reservation_id: int, event: Event, cause: Cause, transaction: Transaction) -> Case:
+def change_one(
+    context: Context, reservation_id: int, event: ReservationEvent, cause: ChangeCause, transaction: Transaction
+) -> ReservationState:
     """Apply an event to a reservation as it is stored now."""
     before = current_case(context, transaction, record_of(transaction, reservation_id), cause.deadline_time)
     use_signature(context, transaction, reservation_id, cause.single_use)
@@ -130,27 +138,33 @@ def change_one(context: Context, reservation_id: int, event: Event, cause: Cause
     return case
 
 
-def accept_by_rule(context: Context, transaction: Transaction, case: Case, known: KnownEntries, cause: Cause) -> Case:
+def accept_by_rule(
+    context: Context, transaction: Transaction, case: ReservationState, known: KnownEntries, cause: ChangeCause
+) -> ReservationState:
     """Apply the rules of the farmers that a stored reservation waits for, and return the updated reservation."""
     if not known.accept_rules:
         return case
     for farmer, _ in rules.awaited_farmers(case):
         acceptance = find_acceptance(context, transaction, case, known, farmer, cause.deadline_time)
         if acceptance is not None:
-            by_rule = Cause(acceptance.rule, str(farmer), cause.now, cause.deadline_time)
+            by_rule = ChangeCause(acceptance.rule, str(farmer), cause.now, cause.deadline_time)
             event = rules.Accepted(rules.with_fields(acceptance, epoch=cause.now))
             with suppress(Conflict, InputError):  # something that it needs was taken while it waited
                 case = change_one(context, case.reservation.id, event, by_rule, transaction)
     return case
 
 
-def accept_stored(context: Context, transaction: Transaction, case: Case, cause: Cause) -> Case:
+def accept_stored(
+    context: Context, transaction: Transaction, case: ReservationState, cause: ChangeCause
+) -> ReservationState:
     """Do as `accept_by_rule`, and look the rules up first."""
     known = rules_for(context, {placement.node_id for placement in case.placements})
     return accept_by_rule(context, transaction, case, known, cause)
 
 
-def retry_waiting(context: Context, transaction: Transaction, farmer: int, customer: int, cause: Cause) -> list[int]:
+def retry_waiting(
+    context: Context, transaction: Transaction, farmer: int, customer: int, cause: ChangeCause
+) -> list[int]:
     """Apply a farmer's rules again once a customer has more to spend, and return the ids that they accept."""
     accepted = []
     for reservation_id in find_waiting_ids(context, transaction, farmer, customer, cause.deadline_time):
@@ -169,7 +183,7 @@ def _retry_default_renewals(context: Context, transaction: Transaction, customer
             transaction.replace(context.documents.record(renewing.retry_renewal(case, now)))
 
 
-def change_each(context: Context, reservation_ids: list[int], event: Event, cause: Cause) -> None:
+def change_each(context: Context, reservation_ids: list[int], event: ReservationEvent, cause: ChangeCause) -> None:
     """Apply an event to many reservations, in batches. Skip those that refuse it, or are damaged."""
 
     def change(batch: list[int], transaction: Transaction) -> None:
@@ -181,7 +195,7 @@ def change_each(context: Context, reservation_ids: list[int], event: Event, caus
         context.store.write(partial(change, batch))
 
 
-def current_case(context: Context, transaction: Transaction, record: Record, now: int) -> Case:
+def current_case(context: Context, transaction: Transaction, record: Record, now: int) -> ReservationState:
     """Return a stored reservation, after any deadline that has passed at the `Context.deadline_time` ``now``."""
     case = context.documents.case(record)
     if not 0 < record.deadline <= now:
@@ -191,8 +205,10 @@ def current_case(context: Context, transaction: Transaction, record: Record, now
             case = _renew(context, transaction, case, now)
     if record.id <= read_unconfirmed_id(transaction):
         postponed = postpone_due_deletions(case, now)
-        cause = Cause(POSTPONED, "", context.clock())
-        case = write_step(context, transaction, Step(postponed, changed=postponed is not case), cause, before=case)
+        cause = ChangeCause(POSTPONED, "", context.clock())
+        case = write_step(
+            context, transaction, Transition(postponed, changed=postponed is not case), cause, before=case
+        )
     step = rules.apply(case, DeadlinePassed(), now)
     call = "deadline"
     if step.case.terms.is_released != case.terms.is_released:
@@ -201,14 +217,14 @@ def current_case(context: Context, transaction: Transaction, record: Record, now
         call = RETIRED
     elif set(step.case.terms.suspended) - set(case.terms.suspended):
         call = SUSPENDED
-    return write_step(context, transaction, step, Cause(call, "", context.clock()), before=case)
+    return write_step(context, transaction, step, ChangeCause(call, "", context.clock()), before=case)
 
 
-def _renew(context: Context, transaction: Transaction, case: Case, now: int) -> Case:
+def _renew(context: Context, transaction: Transaction, case: ReservationState, now: int) -> ReservationState:
     """Request the renewal that is due, and apply the farmers' rules. After an outage, it still precedes the expiry."""
     event = renewing.make_renewal(case, now, context.clock())
     in_time = min(now, rules.next_stop(case) - 1)
-    cause = Cause(event.name, "", context.clock(), in_time)
+    cause = ChangeCause(event.name, "", context.clock(), in_time)
     if successor_id := find_successor_id(context.documents, transaction, case):
         return _refuse_renewal(context, transaction, case, f"reservation {successor_id} has replaced it", now)
     try:
@@ -229,24 +245,28 @@ def _renew(context: Context, transaction: Transaction, case: Case, now: int) -> 
     return accept_stored(context, transaction, write_step(context, transaction, step, cause, before=case), cause)
 
 
-def _starts(context: Context, reader: Reader, case: Case, farmers: list[int], now: int) -> bool:
+def _starts(context: Context, reader: Reader, case: ReservationState, farmers: list[int], now: int) -> bool:
     """Return whether the rule of any of some farmers would accept the latest request at once."""
     known = rules_for(context, {placement.node_id for placement in case.placements})
     awaited = [farmer for farmer, _ in rules.awaited_farmers(case) if farmer in farmers]
     return any(find_acceptance(context, reader, case, known, farmer, now) for farmer in awaited)
 
 
-def _refuse_renewal(context: Context, transaction: Transaction, case: Case, reason: str, now: int) -> Case:
+def _refuse_renewal(
+    context: Context, transaction: Transaction, case: ReservationState, reason: str, now: int
+) -> ReservationState:
     """Store why a renewal is not possible. Only the first refusal in a row enters the history, and is notified."""
     refused = renewing.note_refusal(case, reason, now)
     if renewing.get_renewal(case).refusal:
         transaction.replace(context.documents.record(refused))
         return refused
-    return write_step(context, transaction, Step(refused), Cause("renewal_refused", "", context.clock()), before=case)
+    return write_step(
+        context, transaction, Transition(refused), ChangeCause("renewal_refused", "", context.clock()), before=case
+    )
 
 
 def use_signature(
-    context: Context, transaction: Transaction, reservation_id: int, single_use: SingleUse | None
+    context: Context, transaction: Transaction, reservation_id: int, single_use: SingleUseSignature | None
 ) -> None:
     """Store the use of a single-use signature, even if the signer was counted before."""
     if single_use is None:
@@ -268,7 +288,9 @@ def replayed(used: SignatureUse, *, path: str = "signature") -> Conflict:
     )
 
 
-def write_step(context: Context, transaction: Transaction, step: Step, cause: Cause, *, before: Case | None) -> Case:
+def write_step(
+    context: Context, transaction: Transaction, step: Transition, cause: ChangeCause, *, before: ReservationState | None
+) -> ReservationState:
     """Write the result of an event: the document, the queues, the history. Return the new reservation.
 
     If money goes back to a balance, this can change the customer's other reservations, too.
@@ -307,7 +329,9 @@ def write_step(context: Context, transaction: Transaction, step: Step, cause: Ca
     return _update_balances(context, transaction, before, case, cause) if before else case
 
 
-def _update_claims(context: Context, transaction: Transaction, before: Case | None, after: Case) -> None:
+def _update_claims(
+    context: Context, transaction: Transaction, before: ReservationState | None, after: ReservationState
+) -> None:
     """Update the sums of capacity, and the index of addresses."""
     if before is None:
         update_reserved(context, transaction, None, after)
@@ -318,7 +342,9 @@ def _update_claims(context: Context, transaction: Transaction, before: Case | No
             index_revision(transaction, after)
 
 
-def _update_balances(context: Context, transaction: Transaction, before: Case, after: Case, cause: Cause) -> Case:
+def _update_balances(
+    context: Context, transaction: Transaction, before: ReservationState, after: ReservationState, cause: ChangeCause
+) -> ReservationState:
     """Book the draws of a stored change, and spend what goes back on what waits. Return the reservation after that."""
     raised = book_draws(transaction, before, after)
     if not raised:
@@ -329,7 +355,9 @@ def _update_balances(context: Context, transaction: Transaction, before: Case, a
     return context.documents.case(record_of(transaction, after.reservation.id))
 
 
-def write_new(context: Context, transaction: Transaction, opened: Step, cause: Cause, metadata: str) -> Case:
+def write_new(
+    context: Context, transaction: Transaction, opened: Transition, cause: ChangeCause, metadata: str
+) -> ReservationState:
     """Write a new reservation with the next id, and an epoch that never falls. Return it as stored.
 
     A single-use signature of the cause must not have been used yet.
@@ -359,7 +387,7 @@ def record_of(reader: Reader, reservation_id: int) -> Record:
     return record
 
 
-def case_of(context: Context, reader: Reader, gwid: Gwid, *, path: str) -> Case:
+def case_of(context: Context, reader: Reader, gwid: Gwid, *, path: str) -> ReservationState:
     """Return the reservation of a workload; `NotFound` if there is none."""
     record = reader.get(gwid.reservation_id)
     case = None if record is None else context.documents.case(record)

@@ -6,14 +6,14 @@ So it is in their histories, their customers are notified, and the rules know of
 from collections.abc import Collection
 
 from ...bcdb import Filter
-from ...rules import LIVE, Event
+from ...rules import LIVE, ReservationEvent
 from ...rules.lifecycle._events import CustomerRefused, NodePaused
-from ...rules.reservation._terms import Pause
+from ...rules.reservation._terms import NodePause
 from ..runtime._context import Context
-from ._changes import Cause, change_each
+from ._changes import ChangeCause, change_each
 
 
-def announce_pause(context: Context, node_id: str, pause: Pause | None, who: str) -> None:
+def announce_pause(context: Context, node_id: str, pause: NodePause | None, who: str) -> None:
     """Tell the reservations on a node why it is paused; with None, that this is over."""
     call = "nodes_pause" if pause else "node_resumed"
     _announce(context, Filter(node_id=node_id, states=LIVE), NodePaused(node_id, pause), call, who)
@@ -26,7 +26,7 @@ def announce_refusal(context: Context, tid: int, node_ids: Collection[str], who:
     _announce(context, Filter(customer_tid=tid, states=LIVE), event, call, who)
 
 
-def _announce(context: Context, concerned: Filter, event: Event, call: str, who: str) -> None:
+def _announce(context: Context, concerned: Filter, event: ReservationEvent, call: str, who: str) -> None:
     with context.store.read() as reader:
         reservation_ids = list(reader.find_ids(concerned))
-    change_each(context, reservation_ids, event, Cause(call, who, context.clock(), context.deadline_time()))
+    change_each(context, reservation_ids, event, ChangeCause(call, who, context.clock(), context.deadline_time()))

@@ -30,7 +30,7 @@ class _Use(msgspec.Struct, frozen=True, array_like=True):
     day: int
 
 
-class Repeat:
+class IdempotencyLookup:
     """Finds the reservation that the same key registered in the last 30 days.
 
     The data has to be the same, except for the two expirations, which a client may count from now. Keys are scoped by

@@ -7,7 +7,7 @@ from ...bcdb import Filter, Transaction
 from ...errors import Overloaded, Unavailable
 from ...rules import OPEN, NodeFound, NodeLost, is_online
 from ..runtime._context import Context
-from ._changes import Cause, change_each
+from ._changes import ChangeCause, change_each
 
 LOST = "node_lost"  # the collection with an empty document for each node that is marked as lost
 
@@ -54,7 +54,7 @@ def mark_node_found(context: Context, node_id: str, call: str, *, is_proved: boo
 
 def _apply_to_reservations(context: Context, event: NodeLost | NodeFound, call: str, who: str) -> None:
     """Apply an event to the reservations on its node that are not over, in batches."""
-    cause = Cause(call, who, context.clock(), context.deadline_time())
+    cause = ChangeCause(call, who, context.clock(), context.deadline_time())
     with context.store.read() as reader:
         found = list(reader.find_ids(Filter(node_id=event.node_id, states=OPEN)))
     change_each(context, found, event, cause)

@@ -8,12 +8,12 @@ from typing import Self
 from ...bcdb import Reader, Transaction
 from ...errors import InputError, Overloaded, Problem, Unavailable
 from ...rules import Resources
-from ..allocation._capacity import BATCH, Reserved, add_all, add_new, reserved_in
+from ..allocation._capacity import BATCH, ReservedCapacity, add_all, add_new, reserved_in
 from ..indexes._ledger import FarmLedger
 from ..indexes._updates import backfill_batch, needs_backfill
 from ..runtime._access import Request
 from ..runtime._context import Context
-from ..runtime._tasks import Tasks
+from ..runtime._tasks import TaskIndex
 from ._changes import expire, expire_due
 
 
@@ -124,7 +124,7 @@ def _needs_backfill(context: Context) -> bool:
 
 
 @contextmanager
-def current_tasks(context: Context) -> Iterator[Tasks]:
+def current_tasks(context: Context) -> Iterator[TaskIndex]:
     """Update the table of tasks, and keep it unchanged for a ``with`` block."""
     with context.tasks.lock:
         with reading(context) as reader:
@@ -147,7 +147,7 @@ def reserved_by_node(context: Context) -> Mapping[str, Resources]:
     return {node_id: reserved.resources for node_id, reserved in reserved_on_nodes(context).items()}
 
 
-def reserved_on_nodes(context: Context, node_id: str = "") -> Mapping[str, Reserved]:
+def reserved_on_nodes(context: Context, node_id: str = "") -> Mapping[str, ReservedCapacity]:
     """Return the reserved capacity of each node, and the number of its containers. Empty nodes can be absent.
 
     With ``node_id``, only that node is read.

@@ -7,7 +7,7 @@ import msgspec
 from ... import rules
 from ...bcdb import Reader, Record, Transaction
 from ...errors import InputError, Problem
-from ...rules import Case, KnownEntries, Price, Purpose, Reservation, Step, Terms, Verification
+from ...rules import KnownEntries, Price, Purpose, Reservation, ReservationState, Terms, Transition, Verification
 from ...rules.validation._known import add_private_terms
 from ..allocation._addresses import index_new_reservations
 from ..allocation._capacity import add_registered, check_free, needs_sums
@@ -18,12 +18,12 @@ from ..allocation._other_reservations import check_used
 from ..allocation._reservation_names import check_name_free, find_replaced
 from ..runtime._access import Request
 from ..runtime._context import Context
-from ._changes import Cause, accept_by_rule, current_case, expire, replayed, write_new
-from ._idempotency import Repeat
+from ._changes import ChangeCause, accept_by_rule, current_case, expire, replayed, write_new
+from ._idempotency import IdempotencyLookup
 from ._submission import Submission
 
 
-class Order(NamedTuple):
+class RegistrationRequest(NamedTuple):
     """What a client wants to register."""
 
     reservation: Reservation
@@ -35,15 +35,15 @@ class Registration(msgspec.Struct, kw_only=True):
     """An order, and what its actor has found out about it."""
 
     context: Context
-    order: Order
+    order: RegistrationRequest
     known: KnownEntries  # the users and nodes that it names
     verification: Verification | None  # of the customer's signature; it is true if that verifies
-    cause: Cause
-    repeat: Repeat
+    cause: ChangeCause
+    repeat: IdempotencyLookup
     problems: list[Problem] = []  # the mistakes that show without other reservations
     prices: tuple[Price, ...] = ()  # what it costs at each farm
 
-    def store(self, transaction: Transaction, *, request: Request) -> Case:
+    def store(self, transaction: Transaction, *, request: Request) -> ReservationState:
         """Store the reservation, or return the one that a repeated request has registered before."""
         earlier = self.find_earlier(transaction)  # first, as it can have expired since its registration
         if earlier is not None:
@@ -60,7 +60,7 @@ class Registration(msgspec.Struct, kw_only=True):
         self.repeat.store(transaction, case.reservation.id)
         return accept_by_rule(self.context, transaction, case, self.known, self.cause)
 
-    def preview(self, reader: Reader) -> Case:
+    def preview(self, reader: Reader) -> ReservationState:
         """Check as `store` does, and return the reservation in its first state, or the earlier one."""
         earlier = self.find_earlier(reader)
         if earlier is not None:
@@ -110,7 +110,7 @@ class Registration(msgspec.Struct, kw_only=True):
             return check_free(self.context, reader, self.known)
         return problems
 
-    def _open_case(self, reader: Reader) -> Step:
+    def _open_case(self, reader: Reader) -> Transition:
         """Return the reservation in its first state."""
         data = self.order.reservation.data_reservation
         farmers = rules.farmers_of(data, self.known, self.context.settings)
@@ -138,5 +138,5 @@ class Registration(msgspec.Struct, kw_only=True):
         if extras.replaces and find_replaced(self.context, reader, tid, extras):
             terms = rules.with_fields(terms, replaces=extras.replaces)
         if extras.grace and (grace := rules.decide_grace(data, self.known.availability, self.known.graces)):
-            terms = rules.with_fields(terms, grace=grace, priced=now)
+            terms = rules.with_fields(terms, grace=grace, priced_from=now)
         return terms

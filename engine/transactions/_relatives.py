@@ -5,27 +5,27 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from ...bcdb import Filter, Reader
-from ...rules import Case, NextAction, WorkloadStatus, site_statuses, statuses_of
-from ...rules.reservation._relatives import Relatives, get_store_host, is_store, may_be_replaced
+from ...rules import NextAction, ReservationState, WorkloadStatus, site_statuses, statuses_of
+from ...rules.reservation._relatives import RelatedReservations, get_store_host, is_store, may_be_replaced
 from ...rules.status._sites import SiteStatus
 from ..allocation._names import list_later_publishers, list_publishers
 from ..runtime._context import Context
 from ..runtime._successors import find_successor_id
 
 
-def read_relatives(context: Context, case: Case) -> Relatives:
+def read_relatives(context: Context, case: ReservationState) -> RelatedReservations:
     """Return the customer's reservations that backups tie to a deployed one."""
     if case.state is not NextAction.deploy or not (case.terms.backups or is_store(case)):
-        return Relatives()
+        return RelatedReservations()
     with context.store.read() as reader:
-        return Relatives(
+        return RelatedReservations(
             store=_find_store(context, reader, case),
             apps=_list_backed_up_apps(context, reader, case),
             successor_id=find_successor_id(context.documents, reader, case),
         )
 
 
-def read_successor_id(context: Context, case: Case) -> int:
+def read_successor_id(context: Context, case: ReservationState) -> int:
     """Return the id of the reservation that has replaced an app; 0 if none has."""
     if not may_be_replaced(case):
         return 0
@@ -33,7 +33,7 @@ def read_successor_id(context: Context, case: Case) -> int:
         return find_successor_id(context.documents, reader, case)
 
 
-def _find_store(context: Context, reader: Reader, app: Case) -> Case | None:
+def _find_store(context: Context, reader: Reader, app: ReservationState) -> ReservationState | None:
     host = get_store_host(app)
     if not host:
         return None
@@ -44,7 +44,7 @@ def _find_store(context: Context, reader: Reader, app: Case) -> Case | None:
     return None
 
 
-def _list_backed_up_apps(context: Context, reader: Reader, store: Case) -> tuple[Case, ...]:
+def _list_backed_up_apps(context: Context, reader: Reader, store: ReservationState) -> tuple[ReservationState, ...]:
     """Return the deployed apps that send their backups to a store, without those that were replaced."""
     if not is_store(store):
         return ()
@@ -59,7 +59,9 @@ def _list_backed_up_apps(context: Context, reader: Reader, store: Case) -> tuple
     return tuple(apps)
 
 
-def read_site_statuses(context: Context, case: Case, statuses: Sequence[WorkloadStatus]) -> list[SiteStatus]:
+def read_site_statuses(
+    context: Context, case: ReservationState, statuses: Sequence[WorkloadStatus]
+) -> list[SiteStatus]:
     """Return the status of each name, given that of the workloads."""
     if not case.terms.sites:
         return []
@@ -70,7 +72,7 @@ def read_site_statuses(context: Context, case: Case, statuses: Sequence[Workload
     return [replace(site, taken_by=takers.get((site.name, site.node_id), 0)) for site in sites]
 
 
-def _iter_takers(context: Context, case: Case) -> Iterator[tuple[tuple[str, str], int]]:
+def _iter_takers(context: Context, case: ReservationState) -> Iterator[tuple[tuple[str, str], int]]:
     """Yield each name and gateway with the reservations that were served there later, the latest last."""
     with context.store.read() as reader:
         for site in case.terms.sites:

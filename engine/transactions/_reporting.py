@@ -18,7 +18,7 @@ class StateCall(ChangingCall):
         "out": 'next_action = "create,sign,pay,deploy,delete,invalid,deleted" (E)   # the state of the reservation'
     }
 
-    def _state(self, case: rules.Case) -> object:
+    def _state(self, case: rules.ReservationState) -> object:
         return self._output.new(next_action=int(case.state))
 
 
@@ -26,8 +26,8 @@ class ReportingCall(StateCall):
     """The base of the calls: finds the workload and the node that reports on it."""
 
     def _find_reporter(
-        self, gwid: rules.Gwid, node_id: str, *, path: str, report: rules.Report | None = None
-    ) -> tuple[rules.Case, str]:
+        self, gwid: rules.Gwid, node_id: str, *, path: str, report: rules.SignedReport | None = None
+    ) -> tuple[rules.ReservationState, str]:
         """Return the reservation of a workload, and the node that reports on it, or refuse as `reporter_of` does.
 
         ``path`` is the argument with the id of the workload. Raises `NotFound` if there is no such workload.

@@ -7,7 +7,7 @@ import msgspec
 from ... import rules
 from ...bcdb import Reader, Transaction
 from ...bcdb.tables._records import HOST_PREFIX
-from ...rules import Case, Difference, ResultState
+from ...rules import ReservationState, ResultState, WorkloadDiff
 
 REVISIONS = "reservation_revision"
 """The collection, by reservation id and number."""
@@ -16,14 +16,14 @@ KEPT = 100
 _OWN_WRITES = f"{HOST_PREFIX}revision_writes"  # an empty collection, whose version rises with that of `REVISIONS`
 
 
-class Revision(msgspec.Struct, frozen=True, omit_defaults=True):
+class SignedRevision(msgspec.Struct, frozen=True, omit_defaults=True):
     """A signed text of a reservation."""
 
     number: int
     epoch: int  # when its customer signed it
     json: str = ""  # empty for the first, which the reservation has
     signature: str = ""  # of its customer
-    plan: tuple[Difference, ...] = ()
+    plan: tuple[WorkloadDiff, ...] = ()
     since: int = 0  # when it took effect; 0 for the first, and if it never did
     outcome: str = ""  # empty while it waits or is the current one
     reason: str = ""  # why a farmer declined it
@@ -31,24 +31,24 @@ class Revision(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(Revision).decode
+_decode = msgspec.msgpack.Decoder(SignedRevision).decode
 
 
-def store_revision(transaction: Transaction, case: Case, revision: Revision) -> None:
+def store_revision(transaction: Transaction, case: ReservationState, revision: SignedRevision) -> None:
     """Store the text of a new revision, and forget an old one."""
     _put(transaction, case, revision)
     if (old := revision.number - KEPT) > 1 and old != case.revision:
         _forget(transaction, case, old, revision.epoch)
 
 
-def _forget(transaction: Transaction, case: Case, number: int, now: int) -> None:
+def _forget(transaction: Transaction, case: ReservationState, number: int, now: int) -> None:
     """Delete the text of a revision, unless a farmer needs it to confirm a payment that is on credit."""
     on_credit = (payment for payment in rules.payments_of(case, now) if payment.state is rules.PaymentState.credit)
     if not any(payment.revision == number for payment in on_credit):
         transaction.delete_document(REVISIONS, _key(case, number))
 
 
-def note_outcomes(transaction: Transaction, before: Case, after: Case) -> None:
+def note_outcomes(transaction: Transaction, before: ReservationState, after: ReservationState) -> None:
     """Store the outcome of each revision that stopped waiting, or stopped being the current one."""
     changes = rules.get_changes(after)
     waiting = before.proposal
@@ -66,15 +66,15 @@ def note_outcomes(transaction: Transaction, before: Case, after: Case) -> None:
             _note(transaction, after, waiting.number, outcome=outcome)
 
 
-def revisions_of(reader: Reader, case: Case, numbers: list[int]) -> Iterator[Revision]:
+def revisions_of(reader: Reader, case: ReservationState, numbers: list[int]) -> Iterator[SignedRevision]:
     """Yield the revisions with some numbers, if they are still stored, each with its current outcome."""
     stored = reader.get_documents(REVISIONS, [_key(case, number) for number in numbers])
     for number in numbers:
         if (body := stored.get(_key(case, number))) or number == 1:
-            yield as_of(case, _decode(body) if body else Revision(1, case.reservation.epoch))
+            yield as_of(case, _decode(body) if body else SignedRevision(1, case.reservation.epoch))
 
 
-def as_of(case: Case, revision: Revision) -> Revision:
+def as_of(case: ReservationState, revision: SignedRevision) -> SignedRevision:
     """Return a revision with what its reservation knows about it."""
     if revision.number == 1:
         revision = rules.with_fields(
@@ -88,7 +88,7 @@ def as_of(case: Case, revision: Revision) -> Revision:
     return revision
 
 
-def _digests(case: Case) -> dict[int, str]:
+def _digests(case: ReservationState) -> dict[int, str]:
     """Return the image digests of the containers that run the current revision."""
     ok = [
         (each, rules.report_of(result)) for each, result in case.reports() if result and result.state == ResultState.ok
@@ -97,14 +97,14 @@ def _digests(case: Case) -> dict[int, str]:
     return {each.workload_id: report.image_digest for each, report in settled if report.image_digest}
 
 
-def _note(transaction: Transaction, case: Case, number: int, **fields: object) -> None:
+def _note(transaction: Transaction, case: ReservationState, number: int, **fields: object) -> None:
     body = transaction.document(REVISIONS, _key(case, number))
     if body or number == 1:
-        revision = _decode(body) if body else Revision(1, case.reservation.epoch)
+        revision = _decode(body) if body else SignedRevision(1, case.reservation.epoch)
         _put(transaction, case, rules.with_fields(revision, **fields))
 
 
-def _put(transaction: Transaction, case: Case, revision: Revision) -> None:
+def _put(transaction: Transaction, case: ReservationState, revision: SignedRevision) -> None:
     transaction.put_document(REVISIONS, _key(case, revision.number), _encode(revision))
     transaction.raise_version(_OWN_WRITES)
 
@@ -114,5 +114,5 @@ def count_foreign_writes(reader: Reader) -> int:
     return reader.version(REVISIONS) - reader.version(_OWN_WRITES)
 
 
-def _key(case: Case, number: int) -> str:
+def _key(case: ReservationState, number: int) -> str:
     return f"{case.reservation.id}-{number}"

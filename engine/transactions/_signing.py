@@ -12,8 +12,8 @@ from ..allocation._acceptances import rules_for
 from ..runtime._access import Access
 from ..runtime._context import Context
 from ._accepting import reuse_credit
-from ._changes import Cause, ChangingCall, SingleUse, accept_by_rule, change_one
-from ._revisions import Revision, revisions_of
+from ._changes import ChangeCause, ChangingCall, SingleUseSignature, accept_by_rule, change_one
+from ._revisions import SignedRevision, revisions_of
 
 _BEFORE_FARMERS = (
     rules.Purpose.customer,
@@ -41,7 +41,7 @@ needed = (I)     # how many signatures are needed
 missing = (LI)   # the threebot ids of those who can still sign; empty if enough have signed""",
     }
 
-    def _verify_signature(self, record: Record, purpose: rules.Purpose, tid: int, signature: str) -> Cause:
+    def _verify_signature(self, record: Record, purpose: rules.Purpose, tid: int, signature: str) -> ChangeCause:
         """Verify a signature. This needs no transaction, as the signed text never changes."""
         context = self._context
         key = context.key_of(tid)
@@ -52,19 +52,21 @@ missing = (LI)   # the threebot ids of those who can still sign; empty if enough
         )
         if not verification:
             raise PermissionDenied(f"the signature is refused: {verification.reason}", path="signature")
-        return self._by(tid, SingleUse(tid, verification.digest, purpose) if verification.single_use else None)
+        return self._by(tid, SingleUseSignature(tid, verification.digest, purpose) if verification.single_use else None)
 
-    def _make_entry(self, tid: int, signature: str, cause: Cause) -> rules.Signature:
+    def _make_entry(self, tid: int, signature: str, cause: ChangeCause) -> rules.Signature:
         """Return a signature as a reservation lists it."""
         entry = self._context.documents.signature.type(tid=tid, signature=signature, epoch=cause.now)
         return cast("rules.Signature", entry)
 
-    def _sign(self, record: Record, event: rules.Event, purpose: rules.Purpose, cause: Cause) -> Future[object]:
+    def _sign(
+        self, record: Record, event: rules.ReservationEvent, purpose: rules.Purpose, cause: ChangeCause
+    ) -> Future[object]:
         """Apply a verified signature. If farmers are asked next, their rules can accept it in the same transaction."""
         context = self._context
         known = rules_for(context, record.node_ids) if purpose in _BEFORE_FARMERS else None
 
-        def change(transaction: Transaction) -> rules.Case:
+        def change(transaction: Transaction) -> rules.ReservationState:
             case = change_one(context, record.id, event, cause, transaction)
             if purpose in _PAYMENTS:
                 return reuse_credit(context, transaction, case, cause)
@@ -87,15 +89,15 @@ missing = (LI)   # the threebot ids of those who can still sign; empty if enough
         if not (verification := verify_revision(context, record.id, revision, purpose, tid, signature)):
             raise PermissionDenied(f"the signature is refused: {verification.reason}", path="signature")
         cause = self._by(tid)
-        event = rules.RevisionAnswered(purpose, rules.Answer(tid, number, signature, cause.now, reason))
+        event = rules.RevisionAnswered(purpose, rules.Approval(tid, number, signature, cause.now, reason))
         return self._sign(record, event, purpose, cause)
 
-    def _progress(self, purpose: rules.Purpose, *, decided: bool = False) -> Callable[[rules.Case], object]:
+    def _progress(self, purpose: rules.Purpose, *, decided: bool = False) -> Callable[[rules.ReservationState], object]:
         """Return a function that makes the answer of a signing call. ``decided`` leaves out who can still sign."""
         new: Any = self._output.type
         states = type(new().next_action)
 
-        def answer(case: rules.Case) -> object:
+        def answer(case: rules.ReservationState) -> object:
             counted = rules.quorum(case, purpose)
             missing = [] if decided else [*counted.missing]
             return new(next_action=states(case.state), signed=[*counted.signed], needed=counted.needed, missing=missing)
@@ -104,7 +106,7 @@ missing = (LI)   # the threebot ids of those who can still sign; empty if enough
 
 
 def verify_revision(
-    context: Context, reservation_id: int, revision: Revision, purpose: rules.Purpose, tid: int, signature: str
+    context: Context, reservation_id: int, revision: SignedRevision, purpose: rules.Purpose, tid: int, signature: str
 ) -> rules.Verification:
     """Verify a user's signature over the text and the number of a revision. Only the bound form counts."""
     verify = partial(rules.verify, context.key_of(tid), signature, json=revision.json, purpose=purpose, tid=tid)

@@ -14,7 +14,7 @@ from ...rules.lifecycle._states import next_loss
 from ...rules.money._due import is_open_ended, is_private
 from ...rules.reservation._reports import list_pool_nodes
 from ...rules.reservation._suspensions import find_running_end, list_open_suspensions
-from ...rules.status._states import States, decide_states
+from ...rules.status._states import AppStates, decide_states
 from ...rules.validation._end_warnings import warn_of_ends
 from ..indexes._borrowers import is_borrower
 from ..indexes._updates import needs_backfill
@@ -38,13 +38,13 @@ class _OfReplies(rules.Wording):
         return f"the farmer {self._context.name_of(tid)}"
 
 
-def warnings_for(context: Context, case: rules.Case, wording: rules.Wording, until: int = 0) -> list[str]:
+def warnings_for(context: Context, case: rules.ReservationState, wording: rules.Wording, until: int = 0) -> list[str]:
     """Return the warnings of a reservation, which need not be stored yet. ``until`` is an end to extend it to."""
     return _list_warnings(context, case, wording, offline_nodes(context, _running_nodes(case)), until)
 
 
 def _list_warnings(
-    context: Context, case: rules.Case, wording: rules.Wording, offline: Mapping[str, int], until: int
+    context: Context, case: rules.ReservationState, wording: rules.Wording, offline: Mapping[str, int], until: int
 ) -> list[str]:
     """Return the same, given its `offline_nodes`."""
     if case.state > rules.NextAction.deploy:
@@ -65,12 +65,12 @@ def _list_warnings(
     return [*warnings, *warn_of_ends(case, read_relatives(context, case), wording, until, now)]
 
 
-def read_states(context: Context, case: rules.Case) -> States:
+def read_states(context: Context, case: rules.ReservationState) -> AppStates:
     """Return how a reservation is doing now."""
     return decide_states(case, offline_nodes(context, _running_nodes(case)))
 
 
-def _running_nodes(case: rules.Case) -> set[str]:
+def _running_nodes(case: rules.ReservationState) -> set[str]:
     """Return the nodes that have to run something of a reservation now."""
     if case.state is not rules.NextAction.deploy:
         return set()
@@ -85,7 +85,7 @@ class _Accounts:
         self._farms: dict[str, int] = {}  # by node
         self._accounts: dict[tuple[int, int], str | None] = {}  # by farm and farmer
 
-    def added_to[Priced: (rules.Price, rules.Payment)](self, case: rules.Case, priced: Priced) -> Priced:
+    def added_to[Priced: (rules.Price, rules.Payment)](self, case: rules.ReservationState, priced: Priced) -> Priced:
         """Return a price or a payment with the current account. A farm that is gone or sold keeps the earlier one."""
         farm_id = priced.farm_id or self._find_farm(min(case.nodes_of(priced.farmer_tid), default=""))
         key = farm_id, priced.farmer_tid
@@ -100,7 +100,9 @@ class _Accounts:
         return self._farms[node_id]
 
 
-def payments_for(context: Context, case: rules.Case, bills: Iterable[rules.Bill] | None = None) -> list[rules.Payment]:
+def payments_for(
+    context: Context, case: rules.ReservationState, bills: Iterable[rules.Bill] | None = None
+) -> list[rules.Payment]:
     """Return the payments of a reservation, or of some of its bills, each with the current account of its farm."""
     if bills is None:
         bills = rules.list_bills(case)
@@ -109,7 +111,7 @@ def payments_for(context: Context, case: rules.Case, bills: Iterable[rules.Bill]
     return [accounts.added_to(case, rules.build_payment(case, bill, now)) for bill in bills]
 
 
-def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.Case]:
+def _related(context: Context, reader: Reader, case: rules.ReservationState) -> list[rules.ReservationState]:
     """Return the customer's other reservations that may share a volume or a network with one."""
     reservation = case.reservation
     is_derived = bool(reservation.id) and not needs_backfill(reader)  # a dry run has no id, and is not stored
@@ -131,7 +133,7 @@ def _related(context: Context, reader: Reader, case: rules.Case) -> list[rules.C
 
 
 def read_running_options(
-    context: Context, case: rules.Case, statuses: Iterable[rules.WorkloadStatus]
+    context: Context, case: rules.ReservationState, statuses: Iterable[rules.WorkloadStatus]
 ) -> dict[str, rules.WorkloadOptions]:
     """Return the options of workloads by global id. A reverted one has those of the version that its node runs."""
 
@@ -149,7 +151,7 @@ def read_running_options(
     return running
 
 
-class Statuses:
+class StatusBuilder:
     """Creates the statuses for one reply. Each name is looked up once. Only a ``caller`` can get private fields."""
 
     def __init__(self, context: Context, caller: Caller | None = None, *, with_snapshots: bool = True) -> None:
@@ -176,7 +178,9 @@ class Statuses:
             self._checked_nodes |= unchecked
         return {node_id: self._offline[node_id] for node_id in node_ids if node_id in self._offline}
 
-    def of(self, case: rules.Case, until: int = 0, deleted_by: str = "", *, with_warnings: bool = False) -> object:
+    def of(
+        self, case: rules.ReservationState, until: int = 0, deleted_by: str = "", *, with_warnings: bool = False
+    ) -> object:
         """Return the status of a reservation. ``until`` and ``deleted_by`` are as `reservation_get` takes them."""
         settled = rules.as_deleted(case, self._now, by_operator=deleted_by == "operator") if deleted_by else case
         offline = self._find_offline(_running_nodes(case))
@@ -225,7 +229,7 @@ class Statuses:
             return rules.with_fields(status, backup=self._build_backup(case))
         return status
 
-    def _build_workloads(self, case: rules.Case, states: States) -> list[object]:
+    def _build_workloads(self, case: rules.ReservationState, states: AppStates) -> list[object]:
         shows_options = case.options and self._caller and sees_secrets(self._caller, case)
         running = read_running_options(self._context, case, states.statuses) if shows_options else {}
         workloads = list[object]()
@@ -241,7 +245,7 @@ class Statuses:
             workloads.append(workload)
         return workloads
 
-    def _list_suspensions(self, case: rules.Case) -> list[object]:
+    def _list_suspensions(self, case: rules.ReservationState) -> list[object]:
         new = self._context.registry.get("tfgrid.workloads.status.suspension.1").type
         lasting = list_open_suspensions(case)
         return [
@@ -251,16 +255,16 @@ class Statuses:
                 by_operator=suspension.by_operator,
                 since=suspension.since,
                 resumed=suspension.resumed,
-                kept_until=case.terms.kept[suspension.farmer] if suspension in lasting else 0,
+                kept_until=case.terms.kept_until[suspension.farmer] if suspension in lasting else 0,
             )
             for suspension in case.terms.suspensions
         ]
 
-    def _build_payment(self, case: rules.Case, bill: rules.Bill) -> msgspec.Struct:
+    def _build_payment(self, case: rules.ReservationState, bill: rules.Bill) -> msgspec.Struct:
         payment = self._accounts.added_to(case, rules.build_payment(case, bill, self._now))
         return self._new_payment(**msgspec.to_builtins(payment))
 
-    def _build_renewal(self, case: rules.Case, *, with_needs: bool) -> object:
+    def _build_renewal(self, case: rules.ReservationState, *, with_needs: bool) -> object:
         registry = self._context.registry
         new = registry.get("tfgrid.workloads.status.renewal.1").type
         if case.terms.renewal is None:
@@ -281,7 +285,7 @@ class Statuses:
             consents=[new_consent(tid=tid, number=each.number, until=each.until) for tid, each in consents.items()],
         )
 
-    def _build_backup(self, case: rules.Case) -> object:
+    def _build_backup(self, case: rules.ReservationState) -> object:
         backup = rules.build_backup_status(case, self._now)
         if not self._with_snapshots:
             backup = rules.with_fields(backup, snapshots=(), earlier=())
@@ -291,12 +295,12 @@ class Statuses:
                 snapshot["snapshot_id"] = snapshot.pop("id")
         return msgspec.convert(fields, self._context.registry.get("tfgrid.workloads.status.backup.1").type)
 
-    def _sites(self, case: rules.Case, statuses: Sequence[rules.WorkloadStatus]) -> list[object]:
+    def _sites(self, case: rules.ReservationState, statuses: Sequence[rules.WorkloadStatus]) -> list[object]:
         new = self._context.registry.get("tfgrid.workloads.status.site.1").type
         return [new(**msgspec.structs.asdict(each)) for each in read_site_statuses(self._context, case, statuses)]
 
     def prices(
-        self, case: rules.Case, prices: Iterable[rules.Price], number: int = 0, revision: int = 0
+        self, case: rules.ReservationState, prices: Iterable[rules.Price], number: int = 0, revision: int = 0
     ) -> list[object]:
         """Return the prices of a reservation, an extension or of a revision, as replies have them."""
         present = [self._accounts.added_to(case, each) for each in prices]
@@ -306,7 +310,7 @@ class Statuses:
         ]
 
 
-def _number_of_request(case: rules.Case, until: int) -> int:
+def _number_of_request(case: rules.ReservationState, until: int) -> int:
     """Return the number of the request for an end: that of the latest one, or the next if it asks for another end."""
     requests = case.terms.requests
     return len(requests) + (not requests or until not in (0, requests[-1].until))

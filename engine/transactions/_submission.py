@@ -12,7 +12,7 @@ from ... import rules
 from ...common.request_limits import MAX_ENTRIES, check_arguments
 from ...common.words import brief
 from ...errors import InputError, Problem
-from ...rules import Data, Extras, KnownEntries, Reservation, Settings
+from ...rules import Data, ExtraFields, KnownEntries, Reservation, Settings
 from ...schema import Registry, Schema
 from ..runtime._context import Context
 
@@ -21,7 +21,7 @@ class Submission(NamedTuple):
     """What a client sent in a registration or a revision."""
 
     data: Data
-    extras: Extras
+    extras: ExtraFields
     problems: Sequence[Problem]  # validation errors that do not stop the other checks
     signed: Mapping[str, Any] | None  # the parsed ``json``; None if the client sent none
 

@@ -9,7 +9,7 @@ from itertools import islice
 from ... import rules
 from ...bcdb import Change, Filter, Transaction
 from ...errors import Overloaded, Unavailable
-from ...rules import Case
+from ...rules import ReservationState
 from ..allocation._names import NAMES_BY_GATEWAY, migrate_names
 from ..balances._references import needs_seed, seed_references
 from ..indexes._ledger import update_ledger
@@ -44,7 +44,7 @@ def upgrade_reservations(context: Context) -> None:
             context.store.write(lambda transaction: transaction.raise_number(_NAMES_COUNTER, 1))
 
 
-def _change_all(context: Context, newest: int, change_for: Callable[[Case], Change[None] | None]) -> None:
+def _change_all(context: Context, newest: int, change_for: Callable[[ReservationState], Change[None] | None]) -> None:
     """Write the change that each reservation up to the id ``newest`` needs, in batches."""
     with context.store.read() as reader:
         stored = sum(reader.totals().values())  # a restore skips ids
@@ -65,7 +65,7 @@ def _run(changes: list[Change[None]], transaction: Transaction) -> None:
         change(transaction)
 
 
-def _change_for(context: Context, case: Case) -> Change[None] | None:
+def _change_for(context: Context, case: ReservationState) -> Change[None] | None:
     """Return what a reservation needs; None for nothing."""
     terms = case.terms
     nodes = {each.node_id for each in case.placements}
@@ -100,7 +100,7 @@ def _store(
         context.nodes.note_former_node(transaction, farm_id, node_id)
 
 
-def _owners(context: Context, case: Case, nodes: set[str]) -> dict[str, int]:
+def _owners(context: Context, case: ReservationState, nodes: set[str]) -> dict[str, int]:
     """Return the farmer of each node. One that was sold counts for a farmer of the reservation who has no other."""
     known = {node_id: tid for node_id, tid in context.nodes.farmers_of(nodes).items() if tid in case.farmers}
     others = [tid for tid in case.farmers if tid not in known.values()] or case.farmers

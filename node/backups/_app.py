@@ -18,10 +18,10 @@ from ...common.private_files import replace_private_file, sync
 from ...errors import Unavailable
 from ...rules import (
     BackupReport,
-    Case,
-    Manifest,
-    Restore,
+    ReservationState,
+    RestoreRequest,
     Snapshot,
+    SnapshotManifest,
     WorkloadOptions,
     format_gwid,
     parse_gwid,
@@ -32,20 +32,20 @@ from ...rules.hosting._uploads import find_code_volume, list_uploaded_digests
 from ..network._gateway_access import GatewayAccess, plan_gateway_access
 from ..system._workload import LocalWorkload
 from ..tasks._task import Task, Tasks
-from ..trust._store import Origin, Text
+from ..trust._store import ReservationIdentity, SignedText
 from ..uploads._volume import CodeVolume
 from ._manifest import GoodVersion, add_versions
-from ._state import History, State, thin_out
+from ._state import BackupState, RepositoryHistory, thin_out
 
 
 @dataclass(frozen=True, slots=True)
-class Revision:
+class AppRevision:
     """The current revision of an app."""
 
-    text: Text
+    text: SignedText
     services: Mapping[str, WorkloadOptions]  # all containers but the backup container, by global id
     backup_id: str  # the global id of that one, if there is one
-    restore: Restore | None
+    restore: RestoreRequest | None
     code_id: str  # the global id of its code volume, if there is one
     uploads: frozenset[str]  # the digests of its uploaded images and folders
     published: frozenset[tuple[str, int]]  # each published port, after the global id of its container
@@ -58,7 +58,7 @@ class Revision:
 
 
 @dataclass(slots=True, eq=False)
-class Update:
+class PendingUpdate:
     """A revision with new images, which waits for a snapshot."""
 
     revision: int
@@ -66,7 +66,7 @@ class Update:
     refusal: str = ""  # why it has got no snapshot, if it must not go on without one
 
 
-def read_revision(text: Text, case: Case) -> Revision:
+def read_revision(text: SignedText, case: ReservationState) -> AppRevision:
     """Return what a verified text, which orders ``case``, says of its containers."""
     options = {entry.workload_id: entry for entry in case.options}
     numbers = [container.workload_id for container in case.reservation.data_reservation.containers]
@@ -78,7 +78,7 @@ def read_revision(text: Text, case: Case) -> Revision:
     code_id = format_gwid(case.reservation.id, code.workload_id) if code else ""
     published = frozenset((format_gwid(case.reservation.id, site.workload_id), site.port) for site in case.terms.sites)
     uploads = list_uploaded_digests(data, case.options)
-    return Revision(
+    return AppRevision(
         text,
         services,
         backup_id,
@@ -94,42 +94,55 @@ def read_revision(text: Text, case: Case) -> Revision:
     )
 
 
-def origin_of(workload: LocalWorkload) -> Origin:
-    return Origin(workload.reservation_id, int(workload.customer), int(workload.folder.name.rpartition(".")[2]))
+def origin_of(workload: LocalWorkload) -> ReservationIdentity:
+    return ReservationIdentity(
+        workload.reservation_id, int(workload.customer), int(workload.folder.name.rpartition(".")[2])
+    )
 
 
-class App:
-    """Thread-safe. ``notify`` wakes up the agent and all tasks."""
+class NodeApp:
+    """An app on this node, with the state of its backups and restores.
+
+    Thread-safe. ``notify`` wakes up the agent and all tasks.
+    """
 
     def __init__(
-        self, origin: Origin, revision: Revision, workloads: Path, tasks: Tasks, notify: Callable[[], None]
+        self,
+        origin: ReservationIdentity,
+        revision: AppRevision,
+        workloads: Path,
+        tasks: Tasks,
+        notify: Callable[[], None],
     ) -> None:
         file = workloads.with_name("backups") / f"{origin.reservation_id}.{origin.tid}.{origin.created}.json"
         self.origin = origin
         self.revision = revision
         self.file = file
-        self.state = State()
+        self.state = BackupState()
         self.settled = 0  # the latest revision of which each container has an outcome
         self.changing: Mapping[str, int] = {}  # the revision to which each container is changing
         self.versions: Mapping[str, GoodVersion] = {}  # of its containers and volumes that have run
         self.awaited_uploads: dict[Task, str] = {}  # the digest of the upload that each task waits for
         self.requests: list[Future[Snapshot]] = []  # from SSH
-        self.update: Update | None = None  # the latest
+        self.update: PendingUpdate | None = None  # the latest
         self.restorer: Task | None = None  # the task that waits for the other containers to stop
         self.paused: set[Task] | None = None  # the tasks that stop them, once the agent has started those
         self.notify = notify
         self._workloads = workloads
         self._tasks = tasks
         self.lock = threading.RLock()  # for a change of its state that depends on that state
-        self._listed: tuple[History, tuple[Snapshot, ...]] = History(), ()  # a history, and what its report lists
+        self._listed: tuple[RepositoryHistory, tuple[Snapshot, ...]] = (
+            RepositoryHistory(),
+            (),
+        )  # a history, and what its report lists
         try:
             with suppress(FileNotFoundError):
-                self.state = msgspec.json.decode(file.read_bytes(), type=State)
+                self.state = msgspec.json.decode(file.read_bytes(), type=BackupState)
         except ValueError as error:
             raise Unavailable(f"{file} is damaged, or from a newer version: {error}") from error
 
     def record(self, **changes: object) -> None:
-        """Change fields of its `State`, durably."""
+        """Change fields of its `BackupState`, durably."""
         with self.lock:
             state = replace(self.state, **changes)
             if state == self.state:
@@ -141,27 +154,27 @@ class App:
             self.state = state
         self.notify()
 
-    def get_history(self, url: str) -> History:
-        return self.state.histories.get(url, History())
+    def get_history(self, url: str) -> RepositoryHistory:
+        return self.state.histories.get(url, RepositoryHistory())
 
     def record_history(self, url: str, **changes: object) -> None:
-        """Change fields of the `History` of a repository. Only the backup container's task does."""
+        """Change fields of the `RepositoryHistory` of a repository. Only the backup container's task does."""
         self.record(histories={**self.state.histories, url: replace(self.get_history(url), **changes)})
 
-    def refuse(self, restore: Restore | None, reason: str) -> None:
+    def refuse(self, restore: RestoreRequest | None, reason: str) -> None:
         """Record that a restore has failed, unless it has an outcome."""
         if restore and restore.number > max(self.state.restored, self.state.refused):
             self.record(refused=restore.number, refusal=reason)
 
     @property
-    def pending(self) -> Restore | None:
+    def pending(self) -> RestoreRequest | None:
         """The restore that is signed, and has no outcome yet."""
         restore = self.revision.restore
         state = self.state
         return restore if restore and restore.number > max(state.restored, state.refused) else None
 
     @property
-    def waiting_update(self) -> Update | None:
+    def waiting_update(self) -> PendingUpdate | None:
         """The update that still waits for its snapshot."""
         update = self.update
         return update if update and update.revision > self.state.saved_for and not update.refusal else None
@@ -242,7 +255,7 @@ class App:
                 return False
         return services.keys() <= {task.workload.gwid for task in users}
 
-    def build_manifest(self, before: int = 0) -> Manifest:
+    def build_manifest(self, before: int = 0) -> SnapshotManifest:
         """Describe it as it runs. A new version counts once it has passed its trial.
 
         With ``before``, the number of an update that waits, a restore in place goes back to an earlier revision.
@@ -263,7 +276,9 @@ class App:
                 images[parse_gwid(workload.gwid).workload_id] = record.image.digest
         revision = self.revision
         text = revision.text
-        manifest = Manifest(self.origin.reservation_id, self.origin.tid, text.number, text.json, text.signature, images)
+        manifest = SnapshotManifest(
+            self.origin.reservation_id, self.origin.tid, text.number, text.json, text.signature, images
+        )
         manifest = add_versions(replace(manifest, done=tuple(sorted(done))), revision.services, versions)
         if 0 < before <= manifest.listed_revision:  # its volumes or its backup container have changed already
             earlier = [version.revision for version in versions.values() if version.revision < before]

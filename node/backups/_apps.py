@@ -9,43 +9,43 @@ from pathlib import Path
 import msgspec
 
 from ...client import InProgress
-from ...rules import Case
+from ...rules import ReservationState
 from ...rules.hosting._uploads import CODE_REPORT
 from ...rules.validation._common_files import list_awaited_jobs
 from ..network._gateway_access import GatewayAccess
 from ..system._workload import LocalWorkload
 from ..tasks._task import State, Task, Tasks, TaskStatus
-from ..trust._store import Origin, Text
-from ._app import App, origin_of, read_revision
+from ..trust._store import ReservationIdentity, SignedText
+from ._app import NodeApp, origin_of, read_revision
 from ._updates import drop_old_ways_back, record_failed_updates, report_way_back
 
 
-class Apps:
-    """Any thread can read and call `admit`. The other methods are for the agent's thread."""
+class NodeApps:
+    """All apps on this node. Any thread can read and call `admit`. The other methods are for the agent's thread."""
 
     def __init__(self, workloads: Path, tasks: Tasks, news: threading.Event) -> None:
         self._workloads = workloads
         self._tasks = tasks
         self._news = news
-        self._apps: dict[Origin, App] = {}
+        self._apps: dict[ReservationIdentity, NodeApp] = {}
 
-    def __iter__(self) -> Iterator[App]:
+    def __iter__(self) -> Iterator[NodeApp]:
         return iter(list(self._apps.values()))
 
-    def find(self, workload: LocalWorkload) -> App | None:
+    def find(self, workload: LocalWorkload) -> NodeApp | None:
         return self._apps.get(origin_of(workload))
 
-    def list_used_by(self, workload: LocalWorkload) -> list[App]:
+    def list_used_by(self, workload: LocalWorkload) -> list[NodeApp]:
         return [app for app in self if app.is_used_by(workload)]
 
-    def note_text(self, origin: Origin, text: Text, case: Case) -> App:
+    def note_text(self, origin: ReservationIdentity, text: SignedText, case: ReservationState) -> NodeApp:
         """Take the verified text of a reservation, before any of its workloads."""
         app = self._apps.get(origin)
         if app and app.revision.text == text:
             return app
         revision = read_revision(text, case)
         if app is None:
-            app = App(origin, revision, self._workloads, self._tasks, self._notify)
+            app = NodeApp(origin, revision, self._workloads, self._tasks, self._notify)
             if revision.restore and not self._has_folders(origin):
                 app.record(is_new=True)
         elif revision.restore is None:
@@ -147,7 +147,7 @@ class Apps:
                 app.record(is_new=False, rest=None)
         return task.uses_volumes
 
-    def _try_entry(self, task: Task, apps: list[App], *, runs: bool) -> bool:
+    def _try_entry(self, task: Task, apps: list[NodeApp], *, runs: bool) -> bool:
         """Return whether the wait is over. The lock of the tasks is held, so no restore overlooks an entry."""
         for app in apps:
             if not (obstacle := app.obstacle or _describe_outdated(app, task.workload)):
@@ -161,7 +161,7 @@ class Apps:
         task.claim_volumes()
         return True
 
-    def _has_folders(self, origin: Origin) -> bool:
+    def _has_folders(self, origin: ReservationIdentity) -> bool:
         return any(self._workloads.glob(f"{origin.reservation_id}-*.{origin.tid}.{origin.created}"))
 
     def _notify(self) -> None:
@@ -169,7 +169,7 @@ class Apps:
         self._news.set()
 
 
-def _describe_outdated(app: App, workload: LocalWorkload) -> str:
+def _describe_outdated(app: NodeApp, workload: LocalWorkload) -> str:
     """Return an obstacle for a version that a restore replaces or removes: it could migrate the restored data."""
     is_removed = origin_of(workload) == app.origin and workload.gwid not in app.revision.services
     if is_removed and app.state.restored == app.revision.text.number:

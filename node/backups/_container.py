@@ -10,17 +10,17 @@ from pathlib import Path, PurePosixPath
 import msgspec
 
 from ...common.private_files import replace_private_file
-from ...rules import MANIFEST_PATH, VOLUMES_FOLDER, Manifest, WorkloadOptions, unseal_options
+from ...rules import MANIFEST_PATH, VOLUMES_FOLDER, SnapshotManifest, WorkloadOptions, unseal_options
 from ..containers._commands import end_program, remove_container
 from ..containers._idle import PAUSE
 from ..containers._images import image_name
 from ..containers._lifecycle import ContainerLifecycle
 from ..containers._watcher import report_of
 from ..system._process import run
-from ..system._workload import Record
+from ..system._workload import VersionRecord
 from ..tasks._phases import TaskEvent
 from ..tasks._task import Task
-from ._scratch import Scratch
+from ._scratch import ScratchSpace
 
 _MANIFEST = PurePosixPath(MANIFEST_PATH)
 LATCH = _MANIFEST.with_name("latch")
@@ -29,7 +29,7 @@ _FIRST_PROCESS_IDS = range(1000, 30_000)
 
 
 class BackupContainer:
-    """Its methods run in the thread of its task."""
+    """The container in which restic runs for one app. Its methods run in the thread of its task."""
 
     def __init__(self, lifecycle: ContainerLifecycle, task: Task) -> None:
         self.lifecycle = lifecycle
@@ -39,7 +39,7 @@ class BackupContainer:
         self.disks: dict[str, Path] = {}  # the volumes by the names of their folders, once it has started
         self.kept: Mapping[str, Path] = {}  # likewise, the kept folders that it has
         self._inodes: dict[str, tuple[int, int]] = {}  # of those
-        self.scratch = Scratch(task.workload)
+        self.scratch = ScratchSpace(task.workload)
         self._shared = task.workload.folder / "app"  # read-only in the container
 
     @property
@@ -88,7 +88,7 @@ class BackupContainer:
         )
         log_file = lifecycle.logs.create(namespaces[0].name if namespaces else "", workload.gwid)
         containers = lifecycle.containers
-        no_data = Record(keeps_folders=False)  # so it neither populates volumes, nor moves data
+        no_data = VersionRecord(keeps_folders=False)  # so it neither populates volumes, nor moves data
         created = containers.prepare(
             idle, options, no_data, image, disk=disk, volumes=volumes | folders, log_file=log_file
         )
@@ -113,9 +113,9 @@ class BackupContainer:
         remove_container(podman, workload.name, state, is_replaced=True)
         self.scratch.release()
         self._inodes = {}
-        self.task.result_data = report_of(workload, workload.load_record() or Record())
+        self.task.result_data = report_of(workload, workload.load_record() or VersionRecord())
 
-    def write_manifest(self, manifest: Manifest) -> None:
+    def write_manifest(self, manifest: SnapshotManifest) -> None:
         file = self._shared / _MANIFEST.name
         replace_private_file(file, msgspec.json.encode(manifest))
         self._hand_over(file)

@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ...rules import Manifest, WorkloadOptions, parse_gwid
-from ...rules.reservation._backups import EarlierText
-from ..trust._store import Text
+from ...rules import SnapshotManifest, WorkloadOptions, parse_gwid
+from ...rules.reservation._backups import EarlierRevisionText
+from ..trust._store import SignedText
 
 
 class GoodVersion(NamedTuple):
@@ -16,12 +16,14 @@ class GoodVersion(NamedTuple):
 
     since: int
     revision: int  # the one that brought it
-    earlier_text: Text | None = None  # for a service that the current revision has in another version, or not at all
+    earlier_text: SignedText | None = (
+        None  # for a service that the current revision has in another version, or not at all
+    )
 
 
 def add_versions(
-    manifest: Manifest, services: Mapping[str, WorkloadOptions], versions: Mapping[str, GoodVersion]
-) -> Manifest:
+    manifest: SnapshotManifest, services: Mapping[str, WorkloadOptions], versions: Mapping[str, GoodVersion]
+) -> SnapshotManifest:
     """Return a manifest that says how the ``versions`` on the node differ from the ``services`` in its text."""
     earlier = _list_earlier_texts(versions)
     manifest = replace(manifest, earlier=earlier)
@@ -34,15 +36,17 @@ def add_versions(
     return replace(manifest, running_revision=_find_running_revision(earlier, versions.values()))
 
 
-def _list_earlier_texts(versions: Mapping[str, GoodVersion]) -> tuple[EarlierText, ...]:
-    workload_ids = defaultdict[Text, list[int]](list)
+def _list_earlier_texts(versions: Mapping[str, GoodVersion]) -> tuple[EarlierRevisionText, ...]:
+    workload_ids = defaultdict[SignedText, list[int]](list)
     for gwid, version in versions.items():
         if version.earlier_text:
             workload_ids[version.earlier_text].append(parse_gwid(gwid).workload_id)
-    return tuple(EarlierText(text.number, text.json, text.signature, tuple(ids)) for text, ids in workload_ids.items())
+    return tuple(
+        EarlierRevisionText(text.number, text.json, text.signature, tuple(ids)) for text, ids in workload_ids.items()
+    )
 
 
-def _find_running_revision(earlier: Collection[EarlierText], versions: Collection[GoodVersion]) -> int:
+def _find_running_revision(earlier: Collection[EarlierRevisionText], versions: Collection[GoodVersion]) -> int:
     """Return the earlier revision that has all these versions; 0 if none has."""
     oldest = min((text.revision for text in earlier), default=0)
     return oldest if all(version.revision <= oldest for version in versions) else 0

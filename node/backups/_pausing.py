@@ -4,12 +4,12 @@ from functools import partial
 
 from ..containers._lifecycle import ContainerLifecycle
 from ..tasks._task import Task, Tasks
-from ._app import App, is_quiet
+from ._app import NodeApp, is_quiet
 
 _START_TIMEOUT = 600.0  # seconds for which a restore counts as pending while its containers start again
 
 
-def stop_users(app: App, restorer: Task, lifecycle: ContainerLifecycle) -> None:
+def stop_users(app: NodeApp, restorer: Task, lifecycle: ContainerLifecycle) -> None:
     """Return when nothing else runs on the volumes. The containers start again when the app has no obstacle."""
 
     def have_stopped() -> bool:
@@ -35,7 +35,7 @@ def stop_users(app: App, restorer: Task, lifecycle: ContainerLifecycle) -> None:
             podman.run_unthrottled("rm", "--force", found)
 
 
-def await_users(app: App, restorer: Task) -> None:
+def await_users(app: NodeApp, restorer: Task) -> None:
     """Wait for the containers that were stopped for a restore, or for its larger volumes. They still read ``ok``."""
 
     def is_starting(task: Task) -> bool:
@@ -46,7 +46,7 @@ def await_users(app: App, restorer: Task) -> None:
     restorer.wait_until(lambda: not any(map(is_starting, app.list_users())), _START_TIMEOUT)
 
 
-def pause_users(app: App, tasks: Tasks, lifecycle: ContainerLifecycle) -> None:
+def pause_users(app: NodeApp, tasks: Tasks, lifecycle: ContainerLifecycle) -> None:
     """Start the tasks that `stop_users` waits for. Only the agent's thread calls this, after a round."""
     restorer = app.restorer
     if restorer is None:

@@ -13,7 +13,7 @@ import msgspec
 
 from ...common.words import DAY, count, date
 from ...rules.reservation._backups import DAMAGED, REPAIRED
-from ._app import App
+from ._app import NodeApp
 from ._failures import ResticError
 from ._repository import Id, check_part, update_list
 from ._restic import Restic, Watch, read_messages
@@ -26,11 +26,13 @@ _LOSS = re.compile(r' +(file|dir) ".*": (removed missing content|replaced with e
 
 
 class _Findings(msgspec.Struct):
+    """What ``restic check`` has found."""
+
     num_errors: int
     broken_packs: list[Id] | None = None
 
 
-def reindex(app: App, restic: Restic, watch: Watch) -> None:
+def reindex(app: NodeApp, restic: Restic, watch: Watch) -> None:
     """Make the index list only the data that can be read."""
     try:
         check_part(app, restic, watch)
@@ -53,7 +55,7 @@ def _salvage(restic: Restic, pack: str, watch: Watch) -> None:
         copy.unlink(missing_ok=True)
 
 
-def survey(app: App, restic: Restic, watch: Watch) -> None:
+def survey(app: NodeApp, restic: Restic, watch: Watch) -> None:
     """Record which snapshots cannot be restored, and remove those that have been so for a week."""
     url = restic.access.url
     history = app.get_history(url)

@@ -8,7 +8,7 @@ import msgspec
 
 from ...rules import GOOD_TAG
 from ...rules.reservation._backups import BEFORE_TAG
-from ._app import App
+from ._app import NodeApp
 from ._failures import NO_REPOSITORY, ResticError
 from ._restic import Restic, Watch, read_message
 
@@ -25,7 +25,7 @@ class _Identified(msgspec.Struct):
     id: Id
 
 
-def open_repository(app: App, restic: Restic) -> None:
+def open_repository(app: NodeApp, restic: Restic) -> None:
     """Open the repository, or fail within seconds. One that the app has never used is initialised if it is missing."""
     url = restic.access.url
     known = app.get_history(url).config_id
@@ -44,13 +44,13 @@ def open_repository(app: App, restic: Restic) -> None:
         app.record(rest=None)
 
 
-def ensure_repository(app: App, restic: Restic) -> None:
+def ensure_repository(app: NodeApp, restic: Restic) -> None:
     """Open the repository, unless the app has done so before."""
     if not app.get_history(restic.access.url).config_id:
         open_repository(app, restic)
 
 
-def update_list(app: App, restic: Restic, watch: Watch) -> None:
+def update_list(app: NodeApp, restic: Restic, watch: Watch) -> None:
     """Take the snapshots off the list that the repository no longer has."""
     output = restic.run("snapshots", "--json", "--no-lock", "--tag", GOOD_TAG, watch=watch)
     present = {each.id for each in read_message(output, list[_Identified])}
@@ -58,7 +58,7 @@ def update_list(app: App, restic: Restic, watch: Watch) -> None:
     app.record_history(restic.access.url, snapshots=tuple(each for each in listed if each.id in present))
 
 
-def maintain(app: App, restic: Restic, keep_days: int, watch: Watch) -> None:
+def maintain(app: NodeApp, restic: Restic, keep_days: int, watch: Watch) -> None:
     """Remove drafts and old snapshots, and check the repository."""
     url = restic.access.url
     if not app.get_history(url).is_append_only:
@@ -73,7 +73,7 @@ def maintain(app: App, restic: Restic, keep_days: int, watch: Watch) -> None:
     app.record_history(url, damage="", broken={}, maintained=time.time(), checks=app.get_history(url).checks + 1)
 
 
-def check_part(app: App, restic: Restic, watch: Watch) -> None:
+def check_part(app: NodeApp, restic: Restic, watch: Watch) -> None:
     """Check that no file is missing, and read a part of the data: the same one, until it passes or is repaired."""
     part = app.get_history(restic.access.url).checks % _CHECKED_PARTS + 1
     argv = ("check", "--json", f"--read-data-subset={part}/{_CHECKED_PARTS}")

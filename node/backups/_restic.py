@@ -14,12 +14,12 @@ import msgspec
 
 from ...rules import container_resources
 from ..containers._arguments import count_usable_cores
-from ..system._exec_processes import IdleTimer, kill_marked
+from ..system._exec_timers import IdleTimer, kill_marked
 from ..system._process import spawn
 from ._container import BackupContainer
 from ._failures import LOCKED, UNREACHABLE, ResticError, Stalled
 from ._scratch import SPARE_CACHE
-from ._state import Access
+from ._state import RepositoryAccess
 
 Watch = Callable[[], None]
 """Is called all the time while restic runs. If it raises, restic is ended."""
@@ -44,10 +44,10 @@ class _CacheFull(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Restic:
-    """restic for one repository."""
+    """Runs restic on one repository, in a backup container."""
 
     container: BackupContainer
-    access: Access
+    access: RepositoryAccess
 
     def run(self, *argv: object, watch: Watch = lambda: None, patience: int = 10) -> bytes:
         """Run a command, and return its output or raise `ResticError`.

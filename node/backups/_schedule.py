@@ -5,11 +5,11 @@ import time
 from dataclasses import dataclass
 
 from ...common.words import DAY
-from ...rules import Backup
+from ...rules import BackupOptions
 from ..system._workload import LocalWorkload
 from ..tasks._phases import TaskPhase
 from ..tasks._task import Task
-from ._app import App
+from ._app import NodeApp
 from ._failures import PauseTooLong, Stalled
 
 MAX_UNPAID = 3600.0
@@ -39,10 +39,13 @@ class Backoff:
         self._until = time.monotonic() + max(self._delay, minimum)
 
 
-class Schedule:
-    """Its questions are quick, as they are asked whenever any task changes."""
+class BackupSchedule:
+    """Decides when an app's next backup is due.
 
-    def __init__(self, app: App, workload: LocalWorkload, backup: Backup) -> None:
+    Its questions are quick, as they are asked whenever any task changes.
+    """
+
+    def __init__(self, app: NodeApp, workload: LocalWorkload, backup: BackupOptions) -> None:
         self._app = app
         self._workload = workload
         self._backup = backup

@@ -23,7 +23,7 @@ _NO_SPACE = re.compile(f" ({_CACHE}|{SPARE_CACHE}|/tmp)/.*no space left on devic
 
 
 @dataclass(slots=True)
-class Scratch:
+class ScratchSpace:
     """The disk, the tmpfs and the caches of one backup container."""
 
     _workload: LocalWorkload

@@ -6,27 +6,27 @@ from contextlib import contextmanager, suppress
 from functools import partial
 
 from ...errors import InputError
-from ...rules import Backup, Snapshot
+from ...rules import BackupOptions, Snapshot
 from ...rules.reservation._backups import DAMAGED
 from ..containers._lifecycle import ContainerLifecycle
 from ..system._podman import PodmanHangs
 from ..system._proc import is_alive
 from ..tasks._phases import TaskPhase
 from ..tasks._task import Task
-from ._app import App, Update
-from ._apps import Apps
+from ._anonymous_volumes import find_kept
+from ._app import NodeApp, PendingUpdate
+from ._apps import NodeApps
 from ._container import BackupContainer
 from ._failures import Interrupted, describe_error, is_damage
-from ._kept import find_kept
 from ._pausing import await_users
 from ._repair import CHECK_FAILED, reindex, survey
 from ._repository import ensure_repository, maintain, open_repository, update_list
 from ._restic import Restic
-from ._schedule import MAX_UNPAID, Backoff, Schedule
-from ._snapshots import Snapshots, check_unchanged
-from ._state import History, read_access
+from ._schedule import MAX_UNPAID, Backoff, BackupSchedule
+from ._snapshots import SnapshotTaker, check_unchanged
+from ._state import RepositoryHistory, read_access
 from ._updates import begin_update, skip_snapshot
-from .restoring._restoring import Restoring
+from .restoring._restoring import Restorer
 
 _CLOCK_INTERVAL = 2.0  # seconds between two looks at the clock
 _UPDATE_PATIENCE = 60.0  # seconds for which a repository that falls silent can hold up an update
@@ -34,7 +34,7 @@ _MAX_ACCEPTED = 8  # versions
 _FAILURES = (RuntimeError, OSError, InputError)
 
 
-def run_backups(apps: Apps, lifecycle: ContainerLifecycle, task: Task) -> None:
+def run_backups(apps: NodeApps, lifecycle: ContainerLifecycle, task: Task) -> None:
     """Do the work of a backup container, until its task is cancelled or it fails."""
     app = apps.find(task.workload)
     backup = task.workload.options.backup
@@ -46,15 +46,15 @@ def run_backups(apps: Apps, lifecycle: ContainerLifecycle, task: Task) -> None:
 class _Service:
     """One version of a backup container."""
 
-    def __init__(self, app: App, container: BackupContainer, backup: Backup) -> None:
+    def __init__(self, app: NodeApp, container: BackupContainer, backup: BackupOptions) -> None:
         self._app = app
         self._container = container
         self._backup = backup
         self._task = container.task
         self._workload = container.task.workload
         self._restic = Restic(container, read_access(self._workload, backup.to))
-        self._restoring = Restoring(app, self._restic)
-        self._schedule = Schedule(app, self._workload, backup)
+        self._restoring = Restorer(app, self._restic)
+        self._schedule = BackupSchedule(app, self._workload, backup)
         self._undo_backoff = Backoff()
         self._unpaid_since: float | None = None
         self._is_list_stale = False
@@ -74,7 +74,7 @@ class _Service:
                     work()
 
     @property
-    def _history(self) -> History:
+    def _history(self) -> RepositoryHistory:
         return self._app.get_history(self._backup.to)
 
     def _begin(self) -> None:
@@ -202,7 +202,7 @@ class _Service:
                     request.set_result(snapshot)
         del app.requests[: len(requests)]
 
-    def _back_up_before(self, update: Update) -> None:
+    def _back_up_before(self, update: PendingUpdate) -> None:
         """Take the snapshot that an update waits for. If that fails, its customer is told."""
         app = self._app
         try:
@@ -225,7 +225,7 @@ class _Service:
     def _mount_kept(self) -> None:
         self._container.mount_kept(find_kept(self._app, self._container.lifecycle.root_size))
 
-    def _take_before(self, update: Update) -> Snapshot:
+    def _take_before(self, update: PendingUpdate) -> Snapshot:
         app = self._app
         tasks = app.list_tasks()
         users = app.list_users()
@@ -243,7 +243,7 @@ class _Service:
                 check_unchanged(app, tasks)
             watch_answers()
 
-        snapshots = Snapshots(app, self._restic, update.revision)
+        snapshots = SnapshotTaker(app, self._restic, update.revision)
         if is_stopped:
             return snapshots.take_stopped(app.build_manifest(update.revision), watch)
         return snapshots.take_running(self._backup.max_pause, watch)
@@ -255,7 +255,7 @@ class _Service:
             if not self._app.is_at_rest():
                 raise Interrupted
 
-        return Snapshots(self._app, self._restic).take_stopped(self._app.build_manifest(), watch)
+        return SnapshotTaker(self._app, self._restic).take_stopped(self._app.build_manifest(), watch)
 
     def _take_running(self) -> Snapshot:
         def watch() -> None:
@@ -263,7 +263,7 @@ class _Service:
             if self._app.is_at_rest() or any(task.phase is TaskPhase.STOPPING for task in self._app.list_users()):
                 raise Interrupted
 
-        return Snapshots(self._app, self._restic).take_running(self._backup.max_pause, watch)
+        return SnapshotTaker(self._app, self._restic).take_running(self._backup.max_pause, watch)
 
     def _maintain(self) -> None:
         """Do the daily work, or the next step of a repair."""

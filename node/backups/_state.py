@@ -6,22 +6,22 @@ from typing import Literal
 
 import msgspec
 
-from ...rules import MAX_LISTED_SNAPSHOTS, SOURCE_PREFIX, Manifest, Snapshot
+from ...rules import MAX_LISTED_SNAPSHOTS, SOURCE_PREFIX, Snapshot, SnapshotManifest
 from ..system._workload import LocalWorkload
 
 _ALWAYS_LISTED = 16  # the latest snapshots
 
 
-class Access(msgspec.Struct, frozen=True):
-    """What opens a repository."""
+class RepositoryAccess(msgspec.Struct, frozen=True):
+    """The URL, the password and the login that open a restic repository."""
 
     url: str
     variables: Mapping[str, str]
     sealed: Mapping[str, str]
 
 
-class History(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A repository that the node has opened."""
+class RepositoryHistory(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What the node knows of a restic repository: its snapshots, checks and failures."""
 
     config_id: str = ""  # restic's id of the repository
     snapshots: tuple[Snapshot, ...] = ()
@@ -41,7 +41,7 @@ class History(msgspec.Struct, frozen=True, omit_defaults=True):
         return [snapshot for snapshot in self.snapshots if not snapshot.id.startswith(broken)]
 
 
-class Kept(msgspec.Struct, frozen=True):
+class AnonymousVolume(msgspec.Struct, frozen=True):
     """A ``VOLUME`` folder on the disk of its container."""
 
     gwid: str
@@ -49,13 +49,13 @@ class Kept(msgspec.Struct, frozen=True):
     path: str
 
 
-class Overwrite(msgspec.Struct, frozen=True):
+class PartialRestore(msgspec.Struct, frozen=True):
     """A restore has begun to write, so the volumes are neither what they were nor what they should be."""
 
     volumes: Mapping[str, str]  # the global ids of those volumes, by their folders in a snapshot
     way_back: str  # the snapshot of what they had; empty for a new app, and if that was discarded
-    access: Access  # to the repository of that snapshot
-    kept: Mapping[str, Kept] = {}  # the kept folders to which it writes, by their names in that snapshot
+    access: RepositoryAccess  # to the repository of that snapshot
+    kept: Mapping[str, AnonymousVolume] = {}  # the kept folders to which it writes, by their names in that snapshot
     added: frozenset[str] = frozenset()  # those of them that did not exist before
 
 
@@ -68,10 +68,10 @@ class BegunUpdate(msgspec.Struct, frozen=True):
     has_failed: bool = False  # as last seen; a snapshot can outlast the deletion of the service, and of its records
 
 
-class State(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The record of one app. It stays until its last workload is deleted."""
+class BackupState(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The stored state of one app's backups and restores. It stays until its last workload is deleted."""
 
-    histories: Mapping[str, History] = {}  # by URL
+    histories: Mapping[str, RepositoryHistory] = {}  # by URL
     accepted: tuple[tuple[str, int], ...] = ()  # the versions of backup containers that have been ok
     rest: tuple[int, bool] | None = None  # revision and suspension, if the last snapshot has the last write
     unpaid: float = 0  # seconds for which the backup container has run in this suspension
@@ -79,8 +79,8 @@ class State(msgspec.Struct, frozen=True, omit_defaults=True):
     restored: int = 0  # the highest number of a restore that has succeeded
     refused: int = 0  # the highest that has failed
     refusal: str = ""  # why
-    before: Manifest | None = None  # the app as it ran when a restore arrived
-    overwrite: Overwrite | None = None
+    before: SnapshotManifest | None = None  # the app as it ran when a restore arrived
+    overwrite: PartialRestore | None = None
     undo_failure: str = ""  # why the volumes have not got back what they had
     saved_for: int = 0  # the latest update that has got its snapshot, or has gone on without one
     ways_back: Mapping[str, Snapshot] = {}  # from before the update of each service that has not run for long since
@@ -88,14 +88,14 @@ class State(msgspec.Struct, frozen=True, omit_defaults=True):
     unsaved: int = 0  # the latest update, if that has gone on without a snapshot
 
 
-def read_access(workload: LocalWorkload, url: str, prefix: str = "") -> Access:
+def read_access(workload: LocalWorkload, url: str, prefix: str = "") -> RepositoryAccess:
     """Return the variables of a backup container for its own repository, or with `SOURCE_PREFIX`, for the other."""
 
     def select(variables: Mapping[str, str]) -> dict[str, str]:
         names = [name for name in variables if name.startswith(SOURCE_PREFIX) == bool(prefix)]
         return {name.removeprefix(prefix): variables[name] for name in names}
 
-    return Access(url, select(workload.spec["environment"]), select(workload.spec["secret_environment"]))
+    return RepositoryAccess(url, select(workload.spec["environment"]), select(workload.spec["secret_environment"]))
 
 
 def thin_out(snapshots: Sequence[Snapshot], needed: Collection[Snapshot] = ()) -> tuple[Snapshot, ...]:

@@ -12,7 +12,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ...client import InProgress
-from ...client.status._updates import UpdateReport, WayBack, list_writable_shares
+from ...client.status._updates import PreUpdateSnapshot, UpdateReport, list_writable_shares
 from ...common.words import HOUR
 from ...rules import Snapshot
 from ...rules.reservation._backups import find_last_sound
@@ -20,7 +20,7 @@ from ..system._exits import load_runs
 from ..system._migrations import identify_program, load_migrations
 from ..system._workload import LocalWorkload
 from ..tasks._task import Task
-from ._app import App, Update
+from ._app import NodeApp, PendingUpdate
 from ._state import BegunUpdate
 
 Versions = tuple[LocalWorkload | None, LocalWorkload]
@@ -36,7 +36,7 @@ def is_update(versions: Versions) -> bool:
     return earlier is None or identify_program(earlier) != identify_program(workload)
 
 
-def await_snapshot(app: App, changes: Sequence[Versions], *, can_save: bool) -> None:
+def await_snapshot(app: NodeApp, changes: Sequence[Versions], *, can_save: bool) -> None:
     """Raise `InProgress` until there is a snapshot from before some prepared versions, or there cannot be one.
 
     Raises:
@@ -48,7 +48,7 @@ def await_snapshot(app: App, changes: Sequence[Versions], *, can_save: bool) -> 
     if is_restore or state.saved_for >= revision or not any(map(is_update, changes)):
         return
     if app.update is None or app.update.revision != revision:
-        app.update = Update(revision, {workload.gwid: workload.revision for _, workload in changes})
+        app.update = PendingUpdate(revision, {workload.gwid: workload.revision for _, workload in changes})
         app.notify()
     update = app.update
     if can_save and not update.refusal:
@@ -60,12 +60,12 @@ def await_snapshot(app: App, changes: Sequence[Versions], *, can_save: bool) -> 
         raise RuntimeError(f"its update has not begun, as it has got no snapshot: {update.refusal}; {advice}")
 
 
-def begin_update(app: App, update: Update, snapshot: Snapshot) -> None:
+def begin_update(app: NodeApp, update: PendingUpdate, snapshot: Snapshot) -> None:
     """Let an update begin, now that it has its snapshot."""
     _record_update(app, update, snapshot, is_saved=True)
 
 
-def skip_snapshot(app: App, update: Update, reason: str) -> None:
+def skip_snapshot(app: NodeApp, update: PendingUpdate, reason: str) -> None:
     """Refuse an update that has got no snapshot, if its text asks for that. Otherwise let it begin."""
     if app.revision.needs_snapshot == update.revision:
         update.refusal = reason
@@ -76,7 +76,7 @@ def skip_snapshot(app: App, update: Update, reason: str) -> None:
     _record_update(app, update, find_last_sound(snapshots), is_saved=False)
 
 
-def _record_update(app: App, update: Update, way_back: Snapshot | None, *, is_saved: bool) -> None:
+def _record_update(app: NodeApp, update: PendingUpdate, way_back: Snapshot | None, *, is_saved: bool) -> None:
     kept = _list_updated(app) if _is_spoilt(app) else set()
     revisions = {gwid: revision for gwid, revision in update.revisions.items() if gwid not in kept}
     ways_back = {gwid: earlier for gwid, earlier in app.state.ways_back.items() if gwid not in revisions}
@@ -87,7 +87,7 @@ def _record_update(app: App, update: Update, way_back: Snapshot | None, *, is_sa
     app.record(saved_for=update.revision, unsaved=unsaved, ways_back=ways_back, updates={**app.state.updates, **begun})
 
 
-def _is_spoilt(app: App) -> bool:
+def _is_spoilt(app: NodeApp) -> bool:
     """Return whether a recent update may have damaged the data, so that its way back has to outlast the next one."""
     failed = {task.workload.gwid for task in app.list_users() if task.state == "failed"}
     for gwid in _list_updated(app):
@@ -96,12 +96,12 @@ def _is_spoilt(app: App) -> bool:
     return False
 
 
-def find_failed_update(app: App) -> int:
+def find_failed_update(app: NodeApp) -> int:
     """Return the revision of an update that has run on the present data of an app without success; 0 if none has."""
     return max((_find_failed_update(app, gwid) for gwid in _list_updated(app)), default=0)
 
 
-def _find_failed_update(app: App, gwid: str, *, forgiven: int = 1) -> int:
+def _find_failed_update(app: NodeApp, gwid: str, *, forgiven: int = 1) -> int:
     """Return the revision of a service's failed update, or 0. A lasting run makes up for ``forgiven`` crashes."""
     if gwid not in _list_updated(app):  # each round asks this for each workload, and `list_users` looks at all of them
         return 0
@@ -126,7 +126,7 @@ def _find_failed_update(app: App, gwid: str, *, forgiven: int = 1) -> int:
     return revision if any(task.state == "failed" or task.workload.revision < revision for task in tasks) else 0
 
 
-def report_way_back(app: App, task: Task) -> Mapping[str, object]:
+def report_way_back(app: NodeApp, task: Task) -> Mapping[str, object]:
     """Return the result data about the update of a service, if that was refused or has gone wrong."""
     gwid = task.workload.gwid
     report = UpdateReport()
@@ -138,12 +138,12 @@ def report_way_back(app: App, task: Task) -> Mapping[str, object]:
         if snapshot := app.state.ways_back.get(gwid):
             lag = max(update.time - snapshot.time, 0) if update and report.is_unsaved else 0
             versions = (task.workload.options, app.revision.services.get(gwid, task.workload.options))
-            report.backup = WayBack(snapshot.id, snapshot.time, lag, list_writable_shares(versions))
+            report.backup = PreUpdateSnapshot(snapshot.id, snapshot.time, lag, list_writable_shares(versions))
     data: Mapping[str, object] = msgspec.to_builtins(report)
     return data
 
 
-def record_failed_updates(app: App) -> None:
+def record_failed_updates(app: NodeApp) -> None:
     """Record which updates have failed, for the time when their services are deleted."""
     with app.lock, suppress(OSError):  # a full disk must not end the agent's round
         updates = app.state.updates
@@ -151,7 +151,7 @@ def record_failed_updates(app: App) -> None:
         app.record(updates={gwid: replace(update, has_failed=gwid in failed) for gwid, update in updates.items()})
 
 
-def drop_old_ways_back(app: App) -> None:
+def drop_old_ways_back(app: NodeApp) -> None:
     """Forget the ways back of the services that have run well for long, or are removed."""
     state = app.state
     if not (state.ways_back or state.updates) or app.changing:
@@ -165,7 +165,7 @@ def drop_old_ways_back(app: App) -> None:
         )
 
 
-def _list_updated(app: App) -> set[str]:
+def _list_updated(app: NodeApp) -> set[str]:
     """Return the services that had an update lately. If that got no snapshot, their way back can be none at all."""
     return {*app.state.ways_back, *app.state.updates}
 

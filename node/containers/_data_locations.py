@@ -11,9 +11,9 @@ from pathlib import Path
 import msgspec
 
 from ...common.private_files import replace_private_file
-from ...rules import Move, Place, list_moves, merge_layouts
+from ...rules import DataLocation, DataMove, list_moves, merge_layouts
 from ...rules.hosting._data_layout import locate
-from ..system._workload import LocalWorkload, Record
+from ..system._workload import LocalWorkload, VersionRecord
 from . import _volume_anonymous as anonymous
 from ._arguments import list_single_files, normal_path
 from ._volume_copy import NO_DATA, empty_folder, fingerprint, list_entries, publish, stage_copy
@@ -27,7 +27,7 @@ _ROOT = "/"  # the home of a copied folder that has no other: the root file syst
 class _Copy(msgspec.Struct, frozen=True):
     """The last copy between two places. One that still has its fingerprint has no data of its own."""
 
-    places: tuple[Place, Place]
+    places: tuple[DataLocation, DataLocation]
     fingerprints: tuple[str, str]
 
 
@@ -37,11 +37,11 @@ class _State(msgspec.Struct, omit_defaults=True):
     layout: dict[str, str] = {}
     copies: list[_Copy] = []
     of_image: dict[str, str] = {}  # the fingerprint of each kept folder as its image filled it
-    unfinished: Place | None = None  # the target of a copy while it is neither what it was nor complete
-    leftovers: list[Place] = []  # kept folders whose data has moved, until they are removed
+    unfinished: DataLocation | None = None  # the target of a copy while it is neither what it was nor complete
+    leftovers: list[DataLocation] = []  # kept folders whose data has moved, until they are removed
 
 
-def adopt_homes(workload: LocalWorkload, record: Record) -> None:
+def adopt_homes(workload: LocalWorkload, record: VersionRecord) -> None:
     """Record the homes of a container that a release up to 0.10 has started, from the version that it has."""
     if not record.is_prepared or not record.image or (workload.folder / _FILE).exists():
         return
@@ -51,7 +51,7 @@ def adopt_homes(workload: LocalWorkload, record: Record) -> None:
 
 def list_volumes_with_data(workload: LocalWorkload) -> set[str]:
     """Return the ids of the volumes in which a container's data is now."""
-    return {home for home in _load(workload).layout.values() if not Place(home, "/").is_kept}
+    return {home for home in _load(workload).layout.values() if not DataLocation(home, "/").is_kept}
 
 
 def read_layout(workload: LocalWorkload) -> dict[str, str]:
@@ -75,8 +75,10 @@ def is_half_moved(workload: LocalWorkload) -> bool:
     return place is not None and (not place.is_kept or place.home in state.layout)
 
 
-class Homes:
-    """The homes of a container whose program has ended. ``volumes`` has the mounted ones of both layouts, by id.
+class DataLocations:
+    """Moves a stopped container's data between its volumes and its own disk.
+
+    The homes of a container whose program has ended. ``volumes`` has the mounted ones of both layouts, by id.
 
     Hold their locks while it is used, so that two containers do not both find a volume empty.
     """
@@ -89,19 +91,19 @@ class Homes:
         self._state = _load(workload)
 
     @property
-    def moves(self) -> list[Move]:
+    def moves(self) -> list[DataMove]:
         """What has to move before this version starts. A volume that was deleted has nothing to give."""
         moves = list_moves(self._state.layout, self._wanted)
         return [each for each in moves if each.source.is_kept or each.source.home in self._volumes]
 
     @property
-    def moves_from_root(self) -> list[Move]:
+    def moves_from_root(self) -> list[DataMove]:
         """The folders of the last root file system at which this version has a volume."""
         moves = list_moves({_ROOT: _ROOT, **self._state.layout}, self._wanted)
         return [move for move in moves if move.source.home == _ROOT and not move.target.is_kept]
 
     @property
-    def moves_to_root(self) -> list[Move]:
+    def moves_to_root(self) -> list[DataMove]:
         """The folders of this root file system at which the last version had a volume."""
         moves = list_moves(self._state.layout, {_ROOT: _ROOT, **self._wanted})
         return [move for move in moves if move.target.home == _ROOT and move.source.home in self._volumes]
@@ -111,11 +113,11 @@ class Homes:
         place = locate(self._state.layout, path)
         return place is not None and not place.is_kept
 
-    def is_vacant(self, move: Move, root: Path) -> bool:
+    def is_vacant(self, move: DataMove, root: Path) -> bool:
         """Return whether the target of a move has no files but those of the image."""
         return self._fingerprint(move.target) in (NO_DATA, _fingerprint_at(root, move.path))
 
-    def was_copied(self, move: Move) -> bool:
+    def was_copied(self, move: DataMove) -> bool:
         """Return whether the target of a move is as the last copy between its places has left it."""
         return self._fingerprint(move.target) == self._fingerprint_after_copy(move, move.target)
 
@@ -137,25 +139,25 @@ class Homes:
 
     def note_filled(self, mountpoint: str) -> None:
         """Remember a kept folder as its image has just filled it."""
-        self._state.of_image[mountpoint] = self._fingerprint(Place(mountpoint, "/"))
+        self._state.of_image[mountpoint] = self._fingerprint(DataLocation(mountpoint, "/"))
         _save(self._workload, self._state)
 
-    def move_data(self, moves: Iterable[Move], root: Path) -> None:
+    def move_data(self, moves: Iterable[DataMove], root: Path) -> None:
         """Copy the data of some `moves`. ``root`` is the version's root file system. A conflict changes nothing."""
         self._copy_all([move for move in moves if self._needs_copy(move, root)])
 
-    def move_from_root(self, move: Move, earlier_root: Path, root: Path) -> None:
+    def move_from_root(self, move: DataMove, earlier_root: Path, root: Path) -> None:
         """Copy the data of one of `moves_from_root`, as `move_data` does."""
         self._root = earlier_root
         if self._needs_copy(move, root):
             self._copy_all([move])
 
-    def move_to_root(self, move: Move, root: Path) -> None:
+    def move_to_root(self, move: DataMove, root: Path) -> None:
         """Replace a folder by what it has become on a volume, for one of `moves_to_root`."""
         self._root = root
         self._copy_all([move])
 
-    def _copy_all(self, needed: list[Move]) -> None:
+    def _copy_all(self, needed: list[DataMove]) -> None:
         for done, move in enumerate(needed, 1):
             with explaining_failure(move):
                 self._copy(move, needed[:done])
@@ -169,7 +171,7 @@ class Homes:
             _save(self._workload, self._state)
             self._remove_leftovers()
 
-    def _needs_copy(self, move: Move, root: Path) -> bool:
+    def _needs_copy(self, move: DataMove, root: Path) -> bool:
         """Return whether the source replaces the target. Raise if both have data of their own."""
         target = self._fingerprint(move.target)
         if target == self._fingerprint_after_copy(move, move.target):
@@ -185,7 +187,7 @@ class Homes:
         homes = f"both on {move.source.describe()} and on {move.target.describe()}"
         raise RuntimeError(f"{move.path} has data {homes}, and one would hide the other; export one, and empty it")
 
-    def _copy(self, move: Move, done: list[Move]) -> None:
+    def _copy(self, move: DataMove, done: list[DataMove]) -> None:
         """Replace the target by a copy of the source. ``done`` has the moves up to this one."""
         root = self.root_of(move.target)
         with ExitStack() as stack:
@@ -204,23 +206,23 @@ class Homes:
                 self._remember_copy(each)
             self._mark_unfinished(None)
 
-    def _remember_copy(self, move: Move) -> None:
+    def _remember_copy(self, move: DataMove) -> None:
         places = (move.source, move.target)
         others = [each for each in self._state.copies if set(each.places) != set(places)]
         copy = _Copy(places, (self._fingerprint(move.source), self._fingerprint(move.target)))
         self._state.copies = [*others, copy][-_MAX_COPIES:]
 
-    def _fingerprint_after_copy(self, move: Move, place: Place) -> str | None:
+    def _fingerprint_after_copy(self, move: DataMove, place: DataLocation) -> str | None:
         """Return what one of the places of a move had after the last copy between them, if there was one."""
         for copy in self._state.copies:
             if set(copy.places) == {move.source, move.target}:
                 return copy.fingerprints[copy.places.index(place)]
         return None
 
-    def _fingerprint_when_filled(self, place: Place) -> str | None:
+    def _fingerprint_when_filled(self, place: DataLocation) -> str | None:
         return self._state.of_image.get(place.home) if place.folder == "/" else None
 
-    def _mark_unfinished(self, place: Place | None) -> None:
+    def _mark_unfinished(self, place: DataLocation | None) -> None:
         self._state.unfinished = place
         _save(self._workload, self._state)
 
@@ -235,30 +237,30 @@ class Homes:
         self._state.leftovers = []
         _save(self._workload, self._state)
 
-    def _empty(self, place: Place) -> None:
+    def _empty(self, place: DataLocation) -> None:
         if place.is_kept or place.home in self._volumes:
             with suppress(FileNotFoundError, NotADirectoryError), self._open(place) as folder:
                 empty_folder(folder, keeps_record=True)
 
-    def _exists(self, place: Place) -> bool:
+    def _exists(self, place: DataLocation) -> bool:
         with suppress(FileNotFoundError, NotADirectoryError), self._open(place):
             return True
         return False
 
-    def _has_entries(self, place: Place) -> bool:
+    def _has_entries(self, place: DataLocation) -> bool:
         with suppress(FileNotFoundError, NotADirectoryError), self._open(place) as folder:
             return bool(list_entries(folder))
         return False
 
-    def _fingerprint(self, place: Place) -> str:
+    def _fingerprint(self, place: DataLocation) -> str:
         return _fingerprint_at(self.root_of(place), place.folder)
 
     @contextmanager
-    def _open(self, place: Place) -> Iterator[int]:
+    def _open(self, place: DataLocation) -> Iterator[int]:
         with open_folder(self.root_of(place), place.folder) as folder:
             yield folder
 
-    def root_of(self, place: Place) -> Path:
+    def root_of(self, place: DataLocation) -> Path:
         """Return the host path of the home of a place."""
         if place.home == _ROOT and self._root:
             return self._root
@@ -268,7 +270,7 @@ class Homes:
 
 
 @contextmanager
-def explaining_failure(move: Move) -> Iterator[None]:
+def explaining_failure(move: DataMove) -> Iterator[None]:
     """Name a move in the error that ends it."""
     try:
         yield

@@ -25,13 +25,22 @@ from ...rules.hosting._uploads import is_uploaded, read_image_digest
 from ..system._podman import Podman, PodmanHangs
 from ..system._podman_storage import Storage
 from ..system._process import run
-from ..system._workload import RECORD_FILES, Image, LocalWorkload, Record, read_record
+from ..system._workload import RECORD_FILES, Image, LocalWorkload, VersionRecord, read_record
 from ..tasks._task import KeyedSemaphore, Task
-from ..uploads._loading import Uploads
+from ..uploads._loading import UploadLoader
 from ._pull_backoff import PullBackoff
 from ._pull_meter import UNPACKING, PullMeter
-from ._pull_overlap import UNKNOWN_LAYER, Disturbed, RunningPulls
-from ._registries import PULL_TIMEOUT, NotServed, OutOfSpace, Pulled, Registries, full_name, is_out_of_space, split_name
+from ._pull_overlap import UNKNOWN_LAYER, PullInterference, RunningPulls
+from ._registries import (
+    PULL_TIMEOUT,
+    ImageNotServed,
+    OutOfSpace,
+    PulledImage,
+    Registries,
+    full_name,
+    is_out_of_space,
+    split_name,
+)
 
 logger = logging.getLogger(__name__)
 
@@ -54,6 +63,8 @@ _Int64 = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
 
 
 class _ImageHealthcheck(TypedDict, total=False):
+    """The health check of an image, as podman prints it."""
+
     Test: list[str]
     Interval: _Int64
     Timeout: _Int64
@@ -106,7 +117,7 @@ class Images:
         farmers: Podman,
         workloads: Path,
         allowed_registries: Sequence[str],
-        uploads: Uploads,
+        uploads: UploadLoader,
     ) -> None:
         self.uploads = uploads
         self._storage = storage
@@ -128,13 +139,13 @@ class Images:
             if self._storage.open():
                 self.remove_unused()  # only pinned images were synced; a pull would reuse the torn layers of others
 
-    def keep(self, workload: LocalWorkload, record: Record) -> None:
+    def keep(self, workload: LocalWorkload, record: VersionRecord) -> None:
         """Save a record whose image did not come from `provide`. This pins the image."""
         with self._lock:
             workload.save_record(record)
 
     def provide(
-        self, task: Task, workload: LocalWorkload, record: Record, name: str, login: RegistryLogin | None = None
+        self, task: Task, workload: LocalWorkload, record: VersionRecord, name: str, login: RegistryLogin | None = None
     ) -> Image:
         """Return a container's image, and pull it if it is missing. A new container's image is pinned in its record."""
         if record.image and self._podman.inspect("image", record.image.id):
@@ -189,20 +200,20 @@ class Images:
         return [image["id"] for image in self._storage.index("images")]  # podman lists none if one has lost a layer
 
     def _pull(
-        self, task: Task, workload: LocalWorkload, record: Record, name: str, login: RegistryLogin | None
+        self, task: Task, workload: LocalWorkload, record: VersionRecord, name: str, login: RegistryLogin | None
     ) -> Image:
         with self._by_customer.take(task.workload.customer, task), self._by_name.take(name, task):
             try:
                 with self._pulls.run(task, alone=False):
                     return self._fetch_and_pin(task, workload, record, name, login)
-            except Disturbed:
+            except PullInterference:
                 task.set("pending", f"waiting for its turn to pull the image {name}")
             with self._pulls.run(task, alone=True):
                 task.set("pending", _PULLING.format(name))
                 return self._fetch_and_pin(task, workload, record, name, login)
 
     def _fetch_and_pin(
-        self, task: Task, workload: LocalWorkload, record: Record, name: str, login: RegistryLogin | None
+        self, task: Task, workload: LocalWorkload, record: VersionRecord, name: str, login: RegistryLogin | None
     ) -> Image:
         for _ in range(_PULL_ATTEMPTS):
             pulled = self._fetch(task, record.image, name, login)
@@ -213,7 +224,7 @@ class Images:
                 return image
         raise RuntimeError("it was removed from the node meanwhile")
 
-    def _fetch(self, task: Task, pinned: Image | None, name: str, login: RegistryLogin | None) -> Pulled:
+    def _fetch(self, task: Task, pinned: Image | None, name: str, login: RegistryLogin | None) -> PulledImage:
         """Pull an image, or copy it from its code volume or the farmer's podman."""
         free_before = self._storage.free_share()
         meter = PullMeter(name, time.monotonic())
@@ -226,13 +237,13 @@ class Images:
                 task.set("pending", message)
 
         if is_uploaded(name):
-            return Pulled(self._load_upload(task, read_image_digest(name), watch))
+            return PulledImage(self._load_upload(task, read_image_digest(name), watch))
         is_farmers = name.startswith(_LOCAL) or task.workload.kind == "zdb"
         if is_farmers or pinned:
             if found := self._farmers.inspect("image", pinned.id if pinned else name):
-                return Pulled(self._copy_from_farmer(found["Id"], watch))
+                return PulledImage(self._copy_from_farmer(found["Id"], watch))
             if name.startswith(_LOCAL):
-                raise NotServed("the farmer of this node has not built it")
+                raise ImageNotServed("the farmer of this node has not built it")
         if digest := pinned.digest if pinned else name.partition("@")[2]:
             repository, _ = split_name(name)
             return self._registries.pull(f"{repository}@{digest}", login, watch, meter)
@@ -264,7 +275,7 @@ class Images:
                 raise OutOfSpace from error
             raise
 
-    def _pin(self, workload: LocalWorkload, record: Record, pulled: Pulled, name: str) -> Image | None:
+    def _pin(self, workload: LocalWorkload, record: VersionRecord, pulled: PulledImage, name: str) -> Image | None:
         """Pin an image in a container's record. Return None if the image was removed since its pull."""
         with self._lock:
             found = self._podman.inspect("image", pulled.image_id)

@@ -11,7 +11,7 @@ from pathlib import Path
 from ..system._loop_disks import remove_folder
 from ..system._podman import Podman
 from ..system._process import short_hash
-from ..system._workload import RECORD_FILES, LocalWorkload, Record, read_record
+from ..system._workload import RECORD_FILES, LocalWorkload, VersionRecord, read_record
 from ._images import image_from
 from ._volume_populate import open_folder
 
@@ -28,11 +28,11 @@ class LegacyContainers:
         self._folder = node_folder
         self._farmers = farmers
 
-    def adopt(self, workload: LocalWorkload) -> Record | None:
+    def adopt(self, workload: LocalWorkload) -> VersionRecord | None:
         """Create and return the record of a container of version 0.2. Return None for any other."""
         if not (workload.folder / "disk.img").exists() or workload.records():
             return None
-        record = Record(is_inherited=True, is_prepared=True)
+        record = VersionRecord(is_inherited=True, is_prepared=True)
         if workload.kind == "container":
             name = workload.spec["flist"].removeprefix("docker://")
             holder = self._farmers.inspect("container", self._holder(name))  # its tag can have moved since

@@ -17,7 +17,7 @@ import msgspec
 
 from ...common.words import count_seconds
 from ...rules import Healthcheck
-from ..system._exec_processes import ExecTimer, kill_marked
+from ..system._exec_timers import ExecTimer, kill_marked
 from ..system._podman import Podman
 from ..system._proc import NO_MAIN_THREAD, find_proc_folder, lacks_main_thread
 from ..system._process import enter_netns, spawn

@@ -10,13 +10,15 @@ from typing import NamedTuple
 
 from ..system._podman import PodmanHangs
 from ..system._workload import LocalWorkload
-from ._registries import NotServed
+from ._registries import ImageNotServed
 
 _PROMPT_ATTEMPTS = 3
 _FIRST_DELAY = 3600.0  # seconds after those; it doubles with each further failure
 
 
 class _Failures(NamedTuple):
+    """The failed pulls of one container."""
+
     since: int  # the version of the container
     number: int = 0
     reason: str = ""  # of the last one
@@ -40,7 +42,7 @@ class PullBackoff:
             raise RuntimeError(f"{earlier.reason}; the node now waits for hours between attempts, unless you retry")
         try:
             yield
-        except NotServed, PodmanHangs:
+        except ImageNotServed, PodmanHangs:
             raise
         except RuntimeError as error:
             number = earlier.number + 1

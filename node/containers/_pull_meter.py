@@ -7,7 +7,7 @@ request for that as another pull. If a podman draws other bars, the pull works a
 import re
 from typing import NamedTuple
 
-from ...client.status._pulls import Pull, describe_pull
+from ...client.status._pulls import PullProgress, describe_pull
 from ...common.amounts import bytes_in
 
 UNPACKING = "unpacking the image {}"
@@ -24,6 +24,8 @@ _LATER = 60.0
 
 
 class _Layer(NamedTuple):
+    """How much of one layer of an image is downloaded."""
+
     done: float  # MiB
     total: float
     is_complete: bool = False
@@ -56,4 +58,4 @@ class PullMeter:
         self._reported = now
         if all(layer.is_complete for layer in layers):
             return UNPACKING.format(self._image)
-        return describe_pull(Pull(self._image, sum(layer.done for layer in layers), total))
+        return describe_pull(PullProgress(self._image, sum(layer.done for layer in layers), total))

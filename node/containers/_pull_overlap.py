@@ -21,7 +21,7 @@ _LOST_LAYER = (UNKNOWN_LAYER, "/storage/overlay/")
 """Substrings of podman's error if a layer of an image is gone."""
 
 
-class Disturbed(RuntimeError):
+class PullInterference(RuntimeError):
     """A pull may have failed because of another. Alone and after a cleanup, it can succeed."""
 
 
@@ -44,9 +44,9 @@ class RunningPulls:
             yield
         except RuntimeError as error:
             if is_out_of_space(error) and self._has_overlapped[task]:
-                raise Disturbed(NO_SPACE) from error
+                raise PullInterference(NO_SPACE) from error
             if any(each in str(error) for each in _LOST_LAYER):
-                raise Disturbed(str(error)) from error
+                raise PullInterference(str(error)) from error
             raise
         finally:
             with self._lock:

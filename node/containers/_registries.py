@@ -61,7 +61,7 @@ _BEFORE_DOWNLOAD = ("initializing source", "pinging container registry", "readin
 """Substrings of podman's error if it got no manifest."""
 
 
-class NotServed(RuntimeError):
+class ImageNotServed(RuntimeError):
     """A registry did not serve an image. Nothing was downloaded, so another attempt costs nothing."""
 
 
@@ -97,7 +97,9 @@ def split_name(name: str) -> tuple[str, str]:
     return f"{parent}/{leaf}", digest or tag
 
 
-class Pulled(NamedTuple):
+class PulledImage(NamedTuple):
+    """An image that podman has just pulled."""
+
     image_id: str
     digest: str = ""  # as the registry has told it, if the image was there already
 
@@ -110,7 +112,7 @@ class Registries:
         self._allowed = allowed
         self._proxies = {name: text for name, text in os.environ.items() if name.upper() in _PROXIES}
 
-    def pull(self, name: str, login: RegistryLogin | None, watch: Callable[[], None], meter: PullMeter) -> Pulled:
+    def pull(self, name: str, login: RegistryLogin | None, watch: Callable[[], None], meter: PullMeter) -> PulledImage:
         """Pull an image, given its full name. If ``watch`` raises, the pull is killed.
 
         Raises:
@@ -119,7 +121,7 @@ class Registries:
         """
         registry = registry_of(name)
         if not may_pull_from(registry, self._allowed):
-            raise NotServed(_refusal(registry))
+            raise ImageNotServed(_refusal(registry))
         lan = Lan.read()
         exceptions = [*self._allowed, *self._mirrors, *self._proxy_hosts()]
         with TemporaryDirectory(dir=self._storage.downloads) as folder, _egress_filter(lan, exceptions) as gid:
@@ -130,13 +132,13 @@ class Registries:
             if unchanged := self._find_unchanged(name, login, run_filtered):
                 return unchanged
             try:
-                return Pulled(_pull_first_platform(name, run_filtered, meter))
+                return PulledImage(_pull_first_platform(name, run_filtered, meter))
             except RuntimeError as error:
                 raise self._reword(error, registry, lan) from error
 
     def _find_unchanged(
         self, name: str, login: RegistryLogin | None, run_filtered: Callable[..., str]
-    ) -> Pulled | None:
+    ) -> PulledImage | None:
         """Return a stored image if the registry still serves it to this login under that name.
 
         This takes a HEAD request. podman would fetch the manifest, which Docker Hub counts as a pull.
@@ -154,7 +156,7 @@ class Registries:
             )
         except RuntimeError:  # the pull says why
             return None
-        return Pulled(stored["Id"], digest) if f"{repository}@{digest}" in (stored["RepoDigests"] or ()) else None
+        return PulledImage(stored["Id"], digest) if f"{repository}@{digest}" in (stored["RepoDigests"] or ()) else None
 
     def _source(self, repository: str) -> tuple[str, str] | None:
         """Return the origin and the path from which podman pulls a repository; None if only podman can tell."""
@@ -174,10 +176,10 @@ class Registries:
         host, _ = _split(registry)
         is_refused = "connection refused" in text and any(map(lan.has, resolve(host)))
         if is_refused and not any(_split(each)[0] == host for each in self._allowed):
-            return NotServed(_refusal(registry))
+            return ImageNotServed(_refusal(registry))
         causes = (cause for patterns, cause in _CAUSES.items() if any(each in text for each in patterns))
         cause = next(causes, str(error))
-        return NotServed(cause) if any(each in text for each in _BEFORE_DOWNLOAD) else RuntimeError(cause)
+        return ImageNotServed(cause) if any(each in text for each in _BEFORE_DOWNLOAD) else RuntimeError(cause)
 
     @cached_property
     def _settings(self) -> dict[str, dict[str, object]]:

@@ -8,14 +8,14 @@ from pathlib import Path
 from ...rules import WorkloadOptions
 from ..containers._commands import Containers, pidfd_of, remove_container
 from ..files._shares import Shares
-from ..files._stages import Stages
+from ..files._staging_mounts import StagingMounts
 from ..system._disks import mount_disk
 from ..system._layout import record_user_ids
 from ..system._loop_disks import make_traversable, remove_folder
 from ..system._podman_storage import Storage
 from ..system._proc import send_signal, wait_for_exit
 from ..system._process import short_hash
-from ..system._workload import Image, LocalWorkload, Record
+from ..system._workload import Image, LocalWorkload, VersionRecord
 
 _IMAGE_SPACE = 2**25  # bytes
 _ROOT_SIZE = 2**24  # bytes
@@ -40,7 +40,7 @@ def run_test_container(folder: Path) -> None:
     home = make_traversable(make_traversable(folder) / "workloads") / "container"
     workload = LocalWorkload("0-0", "container", _CUSTOMER, spec, f"wm-test-{short_hash(folder)}", home)
     storage = Storage(folder, _IMAGE_SPACE)
-    containers = Containers(storage.podman, str, Shares(folder), Stages(folder))
+    containers = Containers(storage.podman, str, Shares(folder), StagingMounts(folder))
     podman = storage.podman
     try:
         storage.open()
@@ -56,7 +56,7 @@ def run_test_container(folder: Path) -> None:
         started = None
         try:
             created = containers.prepare(
-                workload, options, Record(), image, disk=disk, volumes={}, log_file=folder / "log"
+                workload, options, VersionRecord(), image, disk=disk, volumes={}, log_file=folder / "log"
             )
             containers.initialize(workload, options, created, disk=disk, volumes={})
             containers.start(workload)

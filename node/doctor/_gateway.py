@@ -7,7 +7,7 @@ from pathlib import Path
 from secrets import token_hex
 from shutil import which
 
-from ...host import Check, State
+from ...host import Check, CheckState
 from ..gateway._caddy import FREE_PORTS, INSTALL, PORTS, find_caddy, is_own_address, port_problem, read_setup
 from ..gateway._caddy_log import CaddyLog, advise_on_refusal, is_pause
 from ..gateway._caddyfile import GatewayOptions, adapt
@@ -15,7 +15,7 @@ from ..gateway._certificates import find_expiring
 from ..gateway._dns import NoAnswer, look_up
 from ..system._process import run
 
-OK, WARNING, WRONG = State
+OK, WARNING, WRONG = CheckState
 
 _MIN_CADDY_VERSION = (2, 6)
 

@@ -15,9 +15,9 @@ from tempfile import mkdtemp
 
 from packaging.version import Version
 
-from ...host import Check, State
+from ...host import Check, CheckState
 from ..firewalls._listeners import find_rivals
-from ..firewalls._openings import Needs, UnknownRule, describe_blockages, find_possible_blockages
+from ..firewalls._openings import RequiredTraffic, UnknownRule, describe_blockages, find_possible_blockages
 from ..gateway._caddy import PORTS, read_setup
 from ..network._open_ports import read_open_ports
 from ..network._segments import RULES as SEGMENT_RULES
@@ -30,7 +30,7 @@ from ._container import SignalsBlocked, run_test_container
 from ._space import check_space, nearest_existing
 from ._users import check_user_ids
 
-OK, WARNING, WRONG = State
+OK, WARNING, WRONG = CheckState
 
 PACKAGES = {
     "podman": "podman",
@@ -87,9 +87,9 @@ def examine(
     if all(check.state != WRONG for check in found if check.name in ("rights", "programs", "podman")):
         yield _container(Path(mkdtemp(prefix="workloadmanager-", dir="/var/tmp")).resolve())
         yield from _check_bridge_filter()
-        needs = Needs((ssh_port, server_port))
+        needs = RequiredTraffic((ssh_port, server_port))
         if gateway := read_setup(folder / "gateway"):
-            needs = Needs((*PORTS, *needs.tcp_ports), web_address=gateway.options.listen)
+            needs = RequiredTraffic((*PORTS, *needs.tcp_ports), web_address=gateway.options.listen)
         yield check_firewall(needs._replace(open_ports=read_open_ports(folder)).omit_taken_ports())
         yield from _check_open_ports(folder)
         yield from [check_port(ssh_port)] if ssh_port else ()
@@ -282,7 +282,7 @@ def _take_turn(stamp: Path) -> Iterator[None]:
         yield
 
 
-def check_firewall(needs: Needs) -> Check:
+def check_firewall(needs: RequiredTraffic) -> Check:
     """Check that the machine's other firewalls let some traffic pass."""
     try:
         found = find_possible_blockages(needs)

@@ -3,7 +3,7 @@
 import os
 from collections.abc import Iterator
 
-from ...host import Check, State
+from ...host import Check, CheckState
 from ..network._resolvers import choose_resolver, is_working, list_candidates
 
 
@@ -15,10 +15,10 @@ def check_name_servers(nameserver: str = "") -> Iterator[Check]:
     silent = [resolver for resolver in resolvers if not is_working(resolver)]
     sentence = f"no answer comes from the name server {' or '.join(silent)}"
     if not silent:
-        yield Check("names", State.ok, f"each name server answers: {', '.join(resolvers)}")
+        yield Check("names", CheckState.ok, f"each name server answers: {', '.join(resolvers)}")
     elif silent == resolvers:
         advice = "repair it, or give apps another one with --nameserver ADDRESS"
-        yield Check("names", State.warning, f"{sentence}, and there is no other", advice)
+        yield Check("names", CheckState.warning, f"{sentence}, and there is no other", advice)
     else:
         advice = "repair it, or take it out of the machine's network settings"
-        yield Check("names", State.warning, f"{sentence}; {choose_resolver(resolvers, silent)} works", advice)
+        yield Check("names", CheckState.warning, f"{sentence}; {choose_resolver(resolvers, silent)} works", advice)

@@ -8,7 +8,7 @@ from secrets import token_hex
 from shutil import disk_usage
 
 from ...common.address import DEFAULT_PORT, is_loopback
-from ...host import Check, State
+from ...host import Check, CheckState
 from ..gateway._caddy import is_own_address, port_problem
 from ..gateway._dns import NoAnswer, ipv6_addresses, look_up
 from ..network._resolvers import choose_resolver, find_silent, list_candidates
@@ -81,7 +81,7 @@ def check_free_ports(address: str, ports: Iterable[int]) -> Iterator[Check]:
 
 def check_ssh_port(port: int) -> Iterator[Check]:
     """Yield a failed check if the node cannot have its SSH port, through which the owner sends her code."""
-    if port and (check := check_port(port)).state is not State.ok:
+    if port and (check := check_port(port)).state is not CheckState.ok:
         yield _failure(check.name, check.sentence, "name a free port with --ssh-port PORT")
 
 
@@ -97,4 +97,4 @@ def check_size(node_folder: Path) -> Iterator[Check]:
 
 
 def _failure(name: str, sentence: str, advice: str) -> Check:
-    return Check(name, State.wrong, sentence, advice)
+    return Check(name, CheckState.wrong, sentence, advice)

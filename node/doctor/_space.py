@@ -7,7 +7,7 @@ from shutil import disk_usage
 from typing import NamedTuple
 
 from ...common.words import size
-from ...host import Check, State
+from ...host import Check, CheckState
 from .._volume_alarm import find_shortage
 from ..system._loop_disks import GIB, measure_fill
 from ..system._podman_storage import IMAGES_FOLDER, MACHINE_SHARE
@@ -39,7 +39,7 @@ def check_space(folder: Path) -> Iterator[Check]:
     pool = _Space("pool", "the pool", Pool(folder).mountpoint, _FOR_POOL)
     for space in (pool, *_list_spaces(folder)):
         if shortage := _describe_shortage(space, is_raised=True):
-            yield Check("space", State.warning, f"{space.label} is nearly full: {shortage}", space.advice)
+            yield Check("space", CheckState.warning, f"{space.label} is nearly full: {shortage}", space.advice)
 
 
 def find_full_spaces(folder: Path, earlier: Collection[str]) -> list[str]:
@@ -49,7 +49,7 @@ def find_full_spaces(folder: Path, earlier: Collection[str]) -> list[str]:
     """
     spaces = _list_spaces(folder)
     full = [each.warning for each in spaces if _describe_shortage(each, is_raised=each.warning in earlier)]
-    return full if _check_disk(folder).state is State.ok else ["disk", *full]
+    return full if _check_disk(folder).state is CheckState.ok else ["disk", *full]
 
 
 def _check_disk(folder: Path) -> Check:
@@ -58,12 +58,14 @@ def _check_disk(folder: Path) -> Check:
     sentence = f"{free / GIB:,.0f} of {total / GIB:,.0f} GiB are free for volumes and images in {folder}"
     if free < total * MACHINE_SHARE:
         advice = "free some space, or name a folder on another disk with --data-dir"
-        return Check("space", State.warning, f"{sentence}, and a tenth is reserved for the machine", advice)
+        return Check("space", CheckState.warning, f"{sentence}, and a tenth is reserved for the machine", advice)
     fill = measure_fill(existing)
     if (inodes := fill.max_files - fill.used_files) < fill.max_files * MACHINE_SHARE:
         advice = "delete many small files; du --inodes --one-file-system FOLDER shows where they are"
-        return Check("space", State.warning, f"{sentence}, but only {inodes:,} of {fill.max_files:,} inodes", advice)
-    return Check("space", State.ok, sentence)
+        return Check(
+            "space", CheckState.warning, f"{sentence}, but only {inodes:,} of {fill.max_files:,} inodes", advice
+        )
+    return Check("space", CheckState.ok, sentence)
 
 
 def _list_spaces(folder: Path) -> list[_Space]:

@@ -30,7 +30,7 @@ _TEMPORARY = ("/run", "/var/run", "/tmp")  # noqa: S108 - in a container
 _NO_DATA = ("__pycache__", ".pid")
 
 
-class Copy(msgspec.Struct, frozen=True):
+class CopiedFile(msgspec.Struct, frozen=True):
     """A copied file, as it was ordered."""
 
     path: str  # in the container
@@ -49,11 +49,11 @@ class Copy(msgspec.Struct, frozen=True):
             return False
 
 
-class Copies(msgspec.Struct, omit_defaults=True):
-    """The content of ``copies.json``: do not rename its fields."""
+class CopiedFiles(msgspec.Struct, omit_defaults=True):
+    """The files that were copied into a container. This is ``copies.json``: do not rename its fields."""
 
     since: int = 0  # the version that was created last
-    mounted: list[Copy] = []  # in that version
+    mounted: list[CopiedFile] = []  # in that version
     folders: list[str] = []  # those with writable copies, and with nothing from the image
     retained: set[str] = set()  # the names of earlier copies that were written to
     moved: set[str] = set()  # the names of those that live on in a volume
@@ -63,14 +63,14 @@ class Copies(msgspec.Struct, omit_defaults=True):
     unmounted: list[str] = []  # those of ``folders`` that only single files are mounted in. No plan warns of them.
 
 
-def load_copies(workload: LocalWorkload) -> Copies:
+def load_copies(workload: LocalWorkload) -> CopiedFiles:
     try:
-        return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=Copies)
+        return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=CopiedFiles)
     except FileNotFoundError:
-        return Copies()
+        return CopiedFiles()
 
 
-def save_copies(workload: LocalWorkload, copies: Copies) -> None:
+def save_copies(workload: LocalWorkload, copies: CopiedFiles) -> None:
     replace_private_file(workload.folder / _FILE, msgspec.json.encode(copies))
 
 
@@ -78,10 +78,10 @@ def has_record_of_copies(workload: LocalWorkload) -> bool:
     return (workload.folder / _FILE).exists()
 
 
-def describe_copies(workload: LocalWorkload, options: WorkloadOptions, layer: Mapping[str, str]) -> Copies:
+def describe_copies(workload: LocalWorkload, options: WorkloadOptions, layer: Mapping[str, str]) -> CopiedFiles:
     """Return the copies that a version orders. ``options`` are unsealed, and ``layer`` is podman's overlay."""
     contents = {normal_path(path): file.content for path, file in options.copies.items()}
-    mounted = [Copy(path, name_copy(path, content), len(content)) for path, content in contents.items()]
+    mounted = [CopiedFile(path, name_copy(path, content), len(content)) for path, content in contents.items()]
     volumes = [normal_path(mount["mountpoint"]) for mount in workload.spec["volumes"]]
     parents = {posixpath.dirname(path) for path in contents.keys() - read_only_mounts(options, volumes)}
     image_layers = [Path(path) for path in layer.get("LowerDir", "").split(":") if path]
@@ -91,14 +91,14 @@ def describe_copies(workload: LocalWorkload, options: WorkloadOptions, layer: Ma
         if image_layers and not is_covered and not _has_entries(image_layers, parent):
             folders.append(parent)
     signed = workload.options
-    hers = [*list_copied_folders(signed, signed), *BuildRecord.read(signed.secrets).code_folders]
-    unmounted = [folder for folder in folders if not find_mountpoint(hers, folder)]
-    copies = Copies(workload.since, mounted, folders, unmounted=unmounted)
+    signed_folders = [*list_copied_folders(signed, signed), *BuildRecord.read(signed.secrets).code_folders]
+    unmounted = [folder for folder in folders if not find_mountpoint(signed_folders, folder)]
+    copies = CopiedFiles(workload.since, mounted, folders, unmounted=unmounted)
     note_digests(copies, workload, options)
     return copies
 
 
-def note_digests(copies: Copies, workload: LocalWorkload, options: WorkloadOptions) -> None:
+def note_digests(copies: CopiedFiles, workload: LocalWorkload, options: WorkloadOptions) -> None:
     """Add what tells sent files from a program's changes, once they are in a volume. ``options`` are unsealed."""
     copies.digests = {normal_path(path): describe_file(file).digest for path, file in options.files.items()}
     copies.version = identify_version(workload) if options.files else ""
@@ -119,7 +119,7 @@ def list_written_copies(workload: LocalWorkload) -> list[str]:
 def list_written_folders(workload: LocalWorkload) -> list[str]:
     """Return the copied folders in which a container has made files. Those go with its root file system.
 
-    The log of a single file does not count, as `DatabaseLogs` looks at that once the program has ended.
+    The log of a single file does not count, as `WalManager` looks at that once the program has ended.
     """
     written = []
     copies = load_copies(workload)

@@ -12,10 +12,10 @@ from ...rules.hosting._data_layout import SIDE_SUFFIXES, find_mountpoint, is_wit
 from ..containers._arguments import normal_path
 from ..containers._volume_anonymous import path_of, unmounted_volumes
 from ..containers._volume_populate import open_folder, path_to
-from ..system._workload import LocalWorkload, Record
+from ..system._workload import LocalWorkload, VersionRecord
 from ._copies import load_copies
 from ._wal_files import open_logs
-from ._wal_locations import find_own_home, list_databases, list_volumes, load_loans
+from ._wal_locations import find_own_home, list_databases, list_volumes, load_leases
 from ._written import has_data
 
 _MAX_NAMED = 8  # other files beside one database
@@ -67,7 +67,7 @@ def find_logs_of_copies(workload: LocalWorkload) -> dict[str, list[str]]:
 
 def list_watched_folders(workload: LocalWorkload) -> list[str]:
     """Return the ``VOLUME`` folders without a volume that have mounted files, and none of them in a subfolder."""
-    image = (workload.load_record() or Record()).image
+    image = (workload.load_record() or VersionRecord()).image
     files = _list_mounted_files(workload)
     return [
         folder
@@ -95,8 +95,8 @@ def _search(workload: LocalWorkload) -> list[str]:
     found = {path for folder in list_watched_folders(workload) for path in _search_watched(workload, folder)}
     databases = list_databases(workload)
     mountpoints = [*list_volumes(workload), *map(normal_path, workload.options.folders)]
-    for target, loan in load_loans(workload).items():  # until a version starts, these are of the one before it
-        place = loan.place
+    for target, lease in load_leases(workload).items():  # until a version starts, these are of the one before it
+        place = lease.place
         if place.kind != "root" or target not in databases:
             continue
         with suppress(OSError), open_folder(find_own_home(workload, place), place.folder) as folder:

@@ -27,8 +27,11 @@ _ATTEMPTS = 2  # a keeper can be ending just now
 _START_LOCK = threading.Lock()
 
 
-class Mirrors:
-    """The mirrors of one container. They last until ``stack`` is closed, or as long as `keep_for` says."""
+class BindfsMounts:
+    """The bindfs mounts that give one container a shared folder whose file system cannot map users.
+
+    The mirrors of one container. They last until ``stack`` is closed, or as long as `keep_for` says.
+    """
 
     def __init__(self, stack: ExitStack, node_folder: Path, first_id: int) -> None:
         self._stack = stack

@@ -16,18 +16,18 @@ from ._file_systems import (
     list_mountpoints_below,
     open_inside,
 )
-from ._mirrors import Mirrors
+from ._mirrors import BindfsMounts
 from ._owners import try_to_map
-from ._stages import join_trees
+from ._staging_mounts import join_trees
 
 logger = logging.getLogger(__name__)
 
 
-class ShareTrees:
-    """The mounts for one container. ``stack`` closes them."""
+class ShareMounts:
+    """The mounts of the machine's shared folders for one container. ``stack`` closes them."""
 
     def __init__(self, stack: ExitStack, node_folder: Path, first_id: int) -> None:
-        self.mirrors = Mirrors(stack, node_folder, first_id)
+        self.mirrors = BindfsMounts(stack, node_folder, first_id)
         self._stack = stack
         self._node_folder = node_folder
         self._first_id = first_id

@@ -20,7 +20,7 @@ from ..containers._arguments import normal_path
 from ..system._workload import LocalWorkload
 from ._file_systems import open_inside
 from ._lost_mirrors import describe_lost_mirror
-from ._share_trees import ShareTrees
+from ._share_trees import ShareMounts
 
 _DISKS_FILE = "shared-disks"  # in the node's folder: the mount points on which shared folders have been
 
@@ -78,7 +78,7 @@ class Shares:
         read_only = set(map(normal_path, options.read_only))
         sources = {normal_path(target): Path(source) for target, source in options.folders.items()}
         with ExitStack() as stack:
-            trees = ShareTrees(stack, self._node_folder, workload.uid_base)
+            trees = ShareMounts(stack, self._node_folder, workload.uid_base)
             yield {path: self._clone(trees, source, is_read_only=path in read_only) for path, source in sources.items()}
             if pid_file:
                 trees.mirrors.keep_for(Path(pid_file))
@@ -87,7 +87,7 @@ class Shares:
         """Return the outermost share that has a path. Apps can replace an inner one by a symlink."""
         return min(filter(source.is_relative_to, self._shares), default=None)
 
-    def _clone(self, trees: ShareTrees, source: Path, *, is_read_only: bool) -> int:
+    def _clone(self, trees: ShareMounts, source: Path, *, is_read_only: bool) -> int:
         """Return a new mount of a shared file or folder. A missing one is not created."""
         share = self._find_share(source)
         assert share  # noqa: S101 - `explain_refusal` has found it

@@ -28,8 +28,8 @@ def open_single_files(
     with ExitStack() as stack:
         trees = {}
         for target in list_single_files(options):
-            hers = options.files.get(target) if target in options.filled else None
-            trees[target] = _clone(mounted[target], target, workload.uid_base, hers or File(b""))
+            sent = options.files.get(target) if target in options.filled else None
+            trees[target] = _clone(mounted[target], target, workload.uid_base, sent or File(b""))
             stack.callback(os.close, trees[target])
             restrict_mounts(trees[target], None, is_read_only=target in read_only)
         yield trees

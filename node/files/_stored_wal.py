@@ -1,4 +1,4 @@
-"""The logs in the volume of a single file: ``file-wal`` and ``file-journal``, with a `LogNote`.
+"""The logs in the volume of a single file: ``file-wal`` and ``file-journal``, with a `WalOwner`.
 
 They rest there while no container has them. The marker ``logs-are-copies`` beside the volume says that they count for
 nothing: a container has the real ones, and these are for a snapshot, or are not complete yet.
@@ -19,7 +19,7 @@ import msgspec
 
 from ...common.private_files import sync
 from ...common.words import DAY
-from ...rules.hosting._data_layout import LOG_NOTE, SINGLE_FILE, LogNote
+from ...rules.hosting._data_layout import LOG_NOTE, SINGLE_FILE, WalOwner
 from ..containers._volume_populate import lock_volume, open_folder, path_to
 from ..system._disks import bypass_mount
 from ..system._process import short_hash
@@ -43,8 +43,11 @@ _SHARED_LOCK = threading.Lock()
 
 
 @dataclass(frozen=True, slots=True)
-class RestingLogs:
-    """A volume that is locked, or the folder for the logs of a shared file."""
+class StoredWal:
+    """Where the write-ahead logs of a database file lie while no container has them.
+
+    A volume that is locked, or the folder for the logs of a shared file.
+    """
 
     folder: int
     _marker: Path
@@ -61,11 +64,11 @@ class RestingLogs:
         with open_logs(self.folder, _OUTDATED) as logs:
             return any(time.time() - os.fstat(log).st_ctime < _WARNING_TIME for log in logs.values())
 
-    def read_note(self) -> LogNote | None:
+    def read_note(self) -> WalOwner | None:
         with open_file(self.folder, LOG_NOTE) as file, suppress(ValueError, RecursionError):
             if file is not None:
                 with path_to(file).open("rb") as note:
-                    return msgspec.json.decode(note.read(_MAX_NOTE), type=LogNote)
+                    return msgspec.json.decode(note.read(_MAX_NOTE), type=WalOwner)
         return None
 
     def drop_copies(self) -> None:
@@ -107,7 +110,7 @@ class RestingLogs:
         write_logs(logs, self.folder, SINGLE_FILE, uid_base)
         try:
             with create_file(self.folder, LOG_NOTE, uid_base) as file:
-                file.write(msgspec.json.encode(LogNote(*owner, self._read_time_of_database())))
+                file.write(msgspec.json.encode(WalOwner(*owner, self._read_time_of_database())))
                 file.flush()
                 os.fsync(file.fileno())
         except OSError as error:
@@ -133,14 +136,14 @@ class RestingLogs:
 
 
 @contextmanager
-def open_resting_logs(volume: Path) -> Iterator[RestingLogs]:
+def open_resting_logs(volume: Path) -> Iterator[StoredWal]:
     """Lock the mounted volume of a single file."""
     with lock_volume(volume), open_folder(bypass_mount(volume), "/") as folder:
-        yield RestingLogs(folder, volume.with_name(_MARKER))
+        yield StoredWal(folder, volume.with_name(_MARKER))
 
 
 @contextmanager
-def open_shared_logs(parent: Path, source: str) -> Iterator[RestingLogs]:
+def open_shared_logs(parent: Path, source: str) -> Iterator[StoredWal]:
     """Lock the folder in ``parent`` for the logs of the shared file ``source``."""
     home = parent / short_hash(source)
     with _SHARED_LOCK:
@@ -149,7 +152,7 @@ def open_shared_logs(parent: Path, source: str) -> Iterator[RestingLogs]:
             sync(path.parent)
         try:
             with open_folder(home, "/") as folder:
-                yield RestingLogs(folder, home / _MARKER, Path(source).resolve())
+                yield StoredWal(folder, home / _MARKER, Path(source).resolve())
         finally:
             if not any(home.iterdir()):
                 home.rmdir()

@@ -22,7 +22,7 @@ from ..containers._volume_anonymous import path_of, unmounted_volumes
 from ..containers._volume_populate import open_folder, path_to
 from ..system._mounts import RESOLVE_IN_ROOT, RESOLVE_NO_MAGICLINKS, open_path
 from ..system._proc import find_proc_folder
-from ..system._workload import LocalWorkload, Record
+from ..system._workload import LocalWorkload, VersionRecord
 from ._copies import load_copies
 
 _FILE = "loans.json"
@@ -32,8 +32,8 @@ _LOCK = threading.RLock()
 Kind = Literal["root", "kept", "volume", "share", "tmpfs"]
 
 
-class LogPlace(msgspec.Struct, frozen=True):
-    """The path of a mount point within its home."""
+class WalLocation(msgspec.Struct, frozen=True):
+    """Where a container writes the write-ahead log of a mounted file: a path on its disk or in a volume."""
 
     kind: Kind
     home: str  # the `since` of a root file system, the id of a volume, the source of a share, or else the mount point
@@ -53,11 +53,11 @@ class LogPlace(msgspec.Struct, frozen=True):
         return self.kind in ("volume", "share")
 
 
-class Loan(msgspec.Struct, frozen=True):
-    """The logs of one single file, which a container may have. It is stored as JSON: do not rename its fields."""
+class WalLease(msgspec.Struct, frozen=True):
+    """The write-ahead logs of one mounted database file, while a container has them. It is stored as JSON."""
 
     volume: str  # of the file; for a shared file, its path on the node
-    place: LogPlace
+    place: WalLocation
     owner: tuple[str, str]  # the service and the path whose logs they are; a job only borrows those of a service
     has_lost_logs: bool = False  # whether others were set aside in the days before
 
@@ -80,7 +80,7 @@ def list_databases(workload: LocalWorkload) -> dict[str, str]:
 def list_shared_files(workload: LocalWorkload) -> dict[str, str]:
     """Return the files of the node that a container can write to, by mount point, unless it has their folders, too."""
     shares = {normal_path(path): source for path, source in workload.options.folders.items()}
-    lent = {loan.volume for loan in load_loans(workload).values()} if shares else ()  # their disk can be missing
+    lent = {lease.volume for lease in load_leases(workload).values()} if shares else ()  # their disk can be missing
     files = {}
     for path, source in shares.items():
         outer = find_mountpoint(shares, posixpath.dirname(path))
@@ -92,7 +92,7 @@ def list_shared_files(workload: LocalWorkload) -> dict[str, str]:
 
 
 def list_files_with_logs(workload: LocalWorkload) -> dict[str, str]:
-    """Return all files whose logs a container is lent, by mount point, each with its `Loan.volume`."""
+    """Return all files whose logs a container is lent, by mount point, each with its `WalLease.volume`."""
     return list_databases(workload) | list_shared_files(workload)
 
 
@@ -115,11 +115,11 @@ def name_service(workload: LocalWorkload) -> str:
     return workload.options.name or workload.gwid.partition("-")[2]
 
 
-def locate_logs(workload: LocalWorkload, target: str, pid: int = 0) -> LogPlace:
+def locate_logs(workload: LocalWorkload, target: str, pid: int = 0) -> WalLocation:
     """Return the place of the logs of a single file. Only with the ``pid`` of its container, symlinks are followed."""
     resolve: Callable[[str], str] = partial(resolve_path, pid) if pid else normal_path
     options = workload.options
-    image = (workload.load_record() or Record()).image
+    image = (workload.load_record() or VersionRecord()).image
     homes: dict[str, tuple[Kind, str]] = {"/": ("root", str(workload.since)), "/dev": ("tmpfs", "/dev")}
     for path in unmounted_volumes(workload, image) if image else ():
         homes[resolve(path)] = "kept", path
@@ -132,7 +132,7 @@ def locate_logs(workload: LocalWorkload, target: str, pid: int = 0) -> LogPlace:
         homes[resolve(path)] = "share", source
     file = resolve(target)
     mountpoint = find_mountpoint(homes, posixpath.dirname(file))
-    return LogPlace(*homes[mountpoint], normal_path(file.removeprefix(mountpoint)))
+    return WalLocation(*homes[mountpoint], normal_path(file.removeprefix(mountpoint)))
 
 
 def resolve_path(pid: int, path: str) -> str:
@@ -146,58 +146,60 @@ def resolve_path(pid: int, path: str) -> str:
     return normal_path(path)
 
 
-def find_own_home(workload: LocalWorkload, place: LogPlace) -> Path:
+def find_own_home(workload: LocalWorkload, place: WalLocation) -> Path:
     """Return the host path of a root file system, or of a kept folder."""
     if place.kind == "kept":
         return path_of(workload.folder / "disk", place.home)
     return workload.at(int(place.home)).root_folders["UpperDir"]
 
 
-def load_loans(workload: LocalWorkload) -> dict[str, Loan]:
+def load_leases(workload: LocalWorkload) -> dict[str, WalLease]:
     """Return the loans of a container, by the mount points of their files."""
     try:
-        return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=dict[str, Loan])
+        return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=dict[str, WalLease])
     except FileNotFoundError:
         return {}
 
 
 @contextmanager
-def change_loans(workload: LocalWorkload) -> Iterator[dict[str, Loan]]:
+def change_leases(workload: LocalWorkload) -> Iterator[dict[str, WalLease]]:
     """Yield the loans of a container, and save what a ``with`` block has made of them."""
     file = workload.folder / _FILE
     with _LOCK:
-        before = load_loans(workload)
-        loans = dict(before)
-        yield loans
-        if loans != before or not file.exists():
-            replace_private_file(file, msgspec.json.encode(loans))
+        before = load_leases(workload)
+        leases = dict(before)
+        yield leases
+        if leases != before or not file.exists():
+            replace_private_file(file, msgspec.json.encode(leases))
 
 
-def adopt_loans(workload: LocalWorkload, pid: int = 0) -> None:
+def adopt_leases(workload: LocalWorkload, pid: int = 0) -> None:
     """Record the logs of a container that release 0.20 has created, from the version that it created last."""
     databases = list_databases(workload)
     if not databases:
         return
     with _LOCK:
-        is_prepared = (workload.load_record() or Record()).is_prepared
+        is_prepared = (workload.load_record() or VersionRecord()).is_prepared
         if (workload.folder / _FILE).exists() or not is_prepared or load_copies(workload).since != workload.since:
             return
-        with change_loans(workload) as loans:
+        with change_leases(workload) as leases:
             for target, gwid in databases.items():
-                loans[target] = Loan(gwid, locate_logs(workload, target, pid), (name_service(workload), target))
+                leases[target] = WalLease(gwid, locate_logs(workload, target, pid), (name_service(workload), target))
 
 
 def adopt_shared_files(workload: LocalWorkload, pid: int = 0) -> None:
     """Record the logs of the shared files of the version that was created last. Release 0.21 has not lent them."""
     files = list_shared_files(workload)
-    is_prepared = (workload.load_record() or Record()).is_prepared
+    is_prepared = (workload.load_record() or VersionRecord()).is_prepared
     if not (files and is_prepared and load_copies(workload).since == workload.since):
         return
-    with change_loans(workload) as loans:
-        for target in files.keys() - loans.keys():
-            loans[target] = Loan(files[target], locate_logs(workload, target, pid), (name_service(workload), target))
+    with change_leases(workload) as leases:
+        for target in files.keys() - leases.keys():
+            leases[target] = WalLease(
+                files[target], locate_logs(workload, target, pid), (name_service(workload), target)
+            )
 
 
 def list_roots_with_logs(workload: LocalWorkload) -> set[int]:
     """Return the versions of a container whose root file systems may have logs."""
-    return {int(loan.place.home) for loan in load_loans(workload).values() if loan.place.kind == "root"}
+    return {int(lease.place.home) for lease in load_leases(workload).values() if lease.place.kind == "root"}

@@ -4,11 +4,11 @@ import logging
 import threading
 
 from ._monitor import ChangeMonitor
-from ._openings import SERVER_NEEDS, Openings, is_of_server
+from ._openings import SERVER_NEEDS, FirewallOpenings, is_of_server
 
 
 def _open_ports() -> None:
-    Openings(is_of_server).sync(SERVER_NEEDS.omit_taken_ports())
+    FirewallOpenings(is_of_server).sync(SERVER_NEEDS.omit_taken_ports())
 
 
 if __name__ == "__main__":

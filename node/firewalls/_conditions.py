@@ -22,7 +22,7 @@ _DETAILS: tuple[Field, ...] = ("version", "flags", "source_port", "destination",
 _CLIENT_PORT = 50_000
 
 
-class Share(IntEnum):
+class MatchExtent(IntEnum):
     """How much of some traffic a condition matches. Several conditions match the least of their shares."""
 
     NONE = 0
@@ -31,15 +31,15 @@ class Share(IntEnum):
     MOST = 3
     ALL = 4
 
-    def negate_if(self, is_negated: bool) -> Share:  # noqa: FBT001 - its name says what the argument is
-        return Share(Share.ALL - self) if is_negated else self
+    def negate_if(self, is_negated: bool) -> MatchExtent:  # noqa: FBT001 - its name says what the argument is
+        return MatchExtent(MatchExtent.ALL - self) if is_negated else self
 
 
-_SHARES_OF_SOURCES = {"": Share.ALL, "listed": Share.FEW, "unlisted": Share.MOST}
+_SHARES_OF_SOURCES = {"": MatchExtent.ALL, "listed": MatchExtent.FEW, "unlisted": MatchExtent.MOST}
 
 
 class Packet(NamedTuple):
-    """An example of some traffic that the node needs."""
+    """An example packet of some traffic that the node needs, to test a firewall's rules with."""
 
     label: str  # for people, and in the comment of its rule
     version: int  # of IP
@@ -107,7 +107,7 @@ class Packet(NamedTuple):
 
 
 class Condition(NamedTuple):
-    """A field of a packet has one of some values."""
+    """A condition of a firewall rule: a field of a packet has one of some values."""
 
     field: Field
     values: Sequence[str | range]  # a text can end with *; addresses are ranges of numbers
@@ -118,19 +118,19 @@ class Condition(NamedTuple):
         """Return the condition that of some flags of TCP, exactly the expected ones are set."""
         return cls("flags", [flag for flag in ("syn", "ack") if {flag} & set(mask) == set(expected)], is_negated)
 
-    def measure(self, packet: Packet) -> Share:
+    def measure(self, packet: Packet) -> MatchExtent:
         if self.field == "destination":
             return self._measure_destinations([packet.address] if packet.address else packet.destinations)
-        share = Share.ALL if self._has(getattr(packet, self.field)) else Share.NONE
+        share = MatchExtent.ALL if self._has(getattr(packet, self.field)) else MatchExtent.NONE
         return share.negate_if(self.is_negated)
 
-    def _measure_destinations(self, addresses: Sequence[str]) -> Share:
+    def _measure_destinations(self, addresses: Sequence[str]) -> MatchExtent:
         if not addresses:  # containers talk to anybody
-            return Share.UNKNOWN if self.is_negated else Share.FEW
+            return MatchExtent.UNKNOWN if self.is_negated else MatchExtent.FEW
         matches = {self._has(int(ip_address(address))) != self.is_negated for address in addresses}
         if len(matches) > 1:  # the node does not know which of them visitors use
-            return Share.UNKNOWN
-        return Share.ALL if matches.pop() else Share.NONE
+            return MatchExtent.UNKNOWN
+        return MatchExtent.ALL if matches.pop() else MatchExtent.NONE
 
     def _has(self, actual: str | int) -> bool:
         return any(
@@ -145,13 +145,13 @@ def read_addresses(text: str) -> range:
 
 
 @dataclass(eq=False)
-class Rule:
-    """A rule, as far as the node can read it."""
+class FirewallRule:
+    """A rule of another program's firewall, as far as the node can read it."""
 
     position: int  # its number in iptables, and its handle in nftables
     conditions: list[Condition] = field(default_factory=list)
-    shares: list[Share] = field(default_factory=list)  # of its other conditions, such as a rate limit
-    choices: list[list[Rule]] = field(default_factory=list)  # of each list, one has to match: the rows of a set
+    shares: list[MatchExtent] = field(default_factory=list)  # of its other conditions, such as a rate limit
+    choices: list[list[FirewallRule]] = field(default_factory=list)  # of each list, one has to match: the rows of a set
     sources: Literal["", "listed", "unlisted"] = ""  # whether it is for some senders, or for all but some
     has_unknown_ports: bool = False  # a condition with an unknown share may be about the port
     verdict: str = ""  # accept, drop, reject, return, jump, goto, mark, or queue if another program decides
@@ -168,10 +168,12 @@ class Rule:
         """Whether it has no condition on details, such as the flags, the destination or the rate."""
         return not self.shares and not any(condition.field in _DETAILS for condition in self.conditions)
 
-    def measure(self, packet: Packet, *ignored: Field) -> Share:
+    def measure(self, packet: Packet, *ignored: Field) -> MatchExtent:
         """Return how much of the traffic it matches for which a packet is the example."""
         shares = [condition.measure(packet) for condition in self.conditions if condition.field not in ignored]
-        shares += [max((row.measure(packet, *ignored) for row in rows), default=Share.NONE) for rows in self.choices]
+        shares += [
+            max((row.measure(packet, *ignored) for row in rows), default=MatchExtent.NONE) for rows in self.choices
+        ]
         return min([_SHARES_OF_SOURCES[self.sources], *self.shares, *shares])
 
     def list_port_edges(self) -> Iterator[int]:
@@ -185,7 +187,7 @@ class Rule:
 
     def is_selective(self, packet: Packet, *ignored: Field) -> bool:
         """Return whether it tells senders apart, or may miss an ordinary packet."""
-        return bool(self.sources) or self.measure(packet, *ignored) < Share.MOST
+        return bool(self.sources) or self.measure(packet, *ignored) < MatchExtent.MOST
 
     def names(self, packet: Packet) -> bool:
         """Return whether it was written for this port or interface, and not for all traffic."""
@@ -197,10 +199,10 @@ class Rule:
 
     def bans(self, packet: Packet) -> bool:
         """Return whether it refuses some senders, or some addresses of the machine."""
-        can_match = self.measure(packet, "version", "destination") > Share.NONE
+        can_match = self.measure(packet, "version", "destination") > MatchExtent.NONE
         return self.verdict in REFUSALS and can_match and self.is_selective(packet, "version")
 
-    def combine_with(self, jump: Rule) -> Rule:
+    def combine_with(self, jump: FirewallRule) -> FirewallRule:
         """Return it with the conditions of the jump that leads to its chain."""
         return replace(
             self,
@@ -217,17 +219,17 @@ class Rule:
         if not self.may_match(packet, "incoming"):
             return self.verdict in ("accept", "return") and self._exempts_port(packet)
         if not self.names(packet) and not self.has_unknown_ports:
-            refuses_all = self.verdict in REFUSALS and self.measure(packet) >= Share.MOST
+            refuses_all = self.verdict in REFUSALS and self.measure(packet) >= MatchExtent.MOST
             return matches and self.sources == "unlisted" and (refuses_all or self.verdict == "accept")
         if self.verdict in REFUSALS:
             return matches and (self.sources == "unlisted" or not self.is_selective(packet))
         if self.target:  # an allow-list that is empty at the moment
             return not self.is_selective(packet, "incoming")
-        return self.verdict in ("accept", "mark") and self.measure(packet) < Share.ALL
+        return self.verdict in ("accept", "mark") and self.measure(packet) < MatchExtent.ALL
 
     def _exempts_port(self, packet: Packet) -> bool:
         return all(condition.field == "port" and condition.is_negated for condition in self._list_failures(packet))
 
     def _list_failures(self, packet: Packet) -> list[Condition]:
         basics = (condition for condition in self.conditions if condition.field not in _DETAILS)
-        return [condition for condition in basics if condition.measure(packet) == Share.NONE]
+        return [condition for condition in basics if condition.measure(packet) == MatchExtent.NONE]

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from ..network._lan import HOST_VETH_PREFIX
 from ..system._process import run
-from ._conditions import TAG, Condition, Field, Packet, Rule, Share, read_addresses
+from ._conditions import TAG, Condition, Field, FirewallRule, MatchExtent, Packet, read_addresses
 from ._nftables import VERDICTS_OF_TARGETS, Nftables
-from ._rules import BaseChain, Command, Place, Table
+from ._rules import BaseChain, Command, FirewallTable, RulePosition
 
 _PROGRAMS = {4: "iptables", 6: "ip6tables"}
 _TABLES = ("filter", "mangle", "raw")
@@ -31,15 +31,15 @@ _FIELDS: dict[str, Field] = {
 _SOURCE_OPTIONS = ("-s", "--src-range", "--mac-source", "--source-country", "--rcheck", "--update")
 _UNKNOWN_PORT_OPTIONS = ("--ports", "--ctorigdstport", "--u32", "--bytecode")
 _SHARES = {
-    "--limit": Share.MOST,
-    "--hashlimit-upto": Share.MOST,
-    "--hashlimit-above": Share.FEW,
-    "--connlimit-upto": Share.MOST,
-    "--connlimit-above": Share.FEW,
-    "--set": Share.ALL,  # it only notes the sender
-    "--invert": Share.FEW,  # the sender's address is forged
-    "--rt-type": Share.FEW,
-    "-f": Share.FEW,
+    "--limit": MatchExtent.MOST,
+    "--hashlimit-upto": MatchExtent.MOST,
+    "--hashlimit-above": MatchExtent.FEW,
+    "--connlimit-upto": MatchExtent.MOST,
+    "--connlimit-above": MatchExtent.FEW,
+    "--set": MatchExtent.ALL,  # it only notes the sender
+    "--invert": MatchExtent.FEW,  # the sender's address is forged
+    "--rt-type": MatchExtent.FEW,
+    "-f": MatchExtent.FEW,
 }
 _MODULES_WITH_PARAMETERS = ("limit", "hashlimit", "connlimit", "recent", "rpfilter")
 """Their other options are no conditions."""
@@ -67,14 +67,14 @@ def list_iptables() -> Iterator[Iptables]:
                 yield Iptables(name, version, table)
 
 
-class Iptables(Table):
-    """One table of one version of IP, or one of its chains. Raises `RuntimeError` if that cannot be read."""
+class Iptables(FirewallTable):
+    """One table of iptables for one version of IP, or one of its chains. Raises `RuntimeError` if it is unreadable."""
 
     def __init__(self, program: str, version: int, table: str, only: str = "", others: Collection[str] = ()) -> None:
         super().__init__(program, (version,), [])
         self.key = ("ip" if version == 4 else "ip6", table)  # its family and its name in nftables
         self._program = [program, "-w"] if table == "filter" else [program, "-w", "-t", table]
-        self._words: dict[Rule, list[str]] = {}
+        self._words: dict[FirewallRule, list[str]] = {}
         self.chains = {chain: [] for chain in others}
         for line in run(*self._program, "--list-rules", *([only] if only else [])).splitlines():
             match shlex.split(line):
@@ -88,7 +88,7 @@ class Iptables(Table):
                     self.chains[chain].append(rule)
                     self._words[rule] = words
 
-    def build_opening(self, packet: Packet, place: Place) -> Command:
+    def build_opening(self, packet: Packet, place: RulePosition) -> Command:
         action = ["-I", place.chain, str(place.position)] if place.position else ["-A", place.chain]
         if packet.port:
             condition = ["-p", packet.protocol, "--dport", packet.format_ports(":")]
@@ -98,11 +98,11 @@ class Iptables(Table):
             condition += ["-d", packet.address]
         return [*self._program, *action, *condition, "-j", "ACCEPT", "-m", "comment", "--comment", TAG + packet.label]
 
-    def build_removal(self, chain: str, rule: Rule) -> Command:
+    def build_removal(self, chain: str, rule: FirewallRule) -> Command:
         return [*self._program, "-D", chain, *self._words[rule]]  # not by position, which other programs can change
 
 
-class SharedTable(Table):
+class SharedTable(FirewallTable):
     """A table of iptables-nft in which another program, such as Tailscale, has rules that iptables cannot print.
 
     nft in turn hides the extensions of iptables. So each chain is read and changed by the program that understands it.
@@ -111,21 +111,21 @@ class SharedTable(Table):
     def __init__(self, native: Nftables) -> None:
         (version,) = native.versions
         super().__init__(_PROGRAMS[version], native.versions, native.bases)
-        self._readers: dict[str, Table] = dict.fromkeys(native.chains, native)
+        self._readers: dict[str, FirewallTable] = dict.fromkeys(native.chains, native)
         for chain in native.list_chains_of_iptables():
             with suppress(OSError, RuntimeError):
                 self._readers[chain] = Iptables(self.name, version, native.key[1], chain, native.chains)
         self.chains = {chain: reader.chains[chain] for chain, reader in self._readers.items()}
 
-    def build_opening(self, packet: Packet, place: Place) -> Command:
+    def build_opening(self, packet: Packet, place: RulePosition) -> Command:
         return self._readers[place.chain].build_opening(packet, place)
 
-    def build_removal(self, chain: str, rule: Rule) -> Command:
+    def build_removal(self, chain: str, rule: FirewallRule) -> Command:
         return self._readers[chain].build_removal(chain, rule)
 
 
-def _read_rule(position: int, words: list[str], chains: Collection[str]) -> Rule:
-    rule = Rule(position)
+def _read_rule(position: int, words: list[str], chains: Collection[str]) -> FirewallRule:
+    rule = FirewallRule(position)
     module = ""
     for option, values, is_negated in _split_options(words):
         if option == "-m":
@@ -158,32 +158,32 @@ def _split_options(words: Sequence[str]) -> list[tuple[str, list[str], bool]]:
     return options
 
 
-def _add_condition(rule: Rule, option: str, values: Sequence[str], *, is_negated: bool) -> None:
+def _add_condition(rule: FirewallRule, option: str, values: Sequence[str], *, is_negated: bool) -> None:
     if option in _FIELDS:
         try:
             allowed = [_read_value(_FIELDS[option], text) for text in values[0].split(",")]
         except ValueError:  # a netmask with gaps
-            rule.shares.append(Share.UNKNOWN)
+            rule.shares.append(MatchExtent.UNKNOWN)
         else:
             rule.conditions.append(Condition(_FIELDS[option], allowed, is_negated))
     elif option == "--tcp-flags":
         mask, expected = ([] if text == "NONE" else text.lower().split(",") for text in values)
         rule.conditions.append(Condition.of_flags(mask, expected, is_negated=is_negated))
     elif option in ("--pkt-type", "--src-type"):
-        share = Share.ALL if "unicast" in values[0].lower() else Share.FEW
+        share = MatchExtent.ALL if "unicast" in values[0].lower() else MatchExtent.FEW
         rule.shares.append(share.negate_if(is_negated))
     elif option == "--match-set":
         if is_negated or "src" in values[1]:
             rule.sources = "unlisted" if is_negated else "listed"
         if "dst" in values[1]:
-            rule.shares.append(Share.UNKNOWN)
+            rule.shares.append(MatchExtent.UNKNOWN)
             rule.has_unknown_ports = True
     else:
-        rule.shares.append(Share.UNKNOWN)
+        rule.shares.append(MatchExtent.UNKNOWN)
         rule.has_unknown_ports |= option in _UNKNOWN_PORT_OPTIONS
 
 
-def _set_verdict(rule: Rule, option: str, target: str, chains: Collection[str]) -> None:
+def _set_verdict(rule: FirewallRule, option: str, target: str, chains: Collection[str]) -> None:
     if target in VERDICTS_OF_TARGETS:
         rule.verdict = VERDICTS_OF_TARGETS[target]
     elif target in chains:

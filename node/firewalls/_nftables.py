@@ -9,8 +9,8 @@ from typing import Any
 
 from ..network._lan import HOST_VETH_PREFIX
 from ..system._process import run
-from ._conditions import TAG, Condition, Field, Packet, Rule, Share, read_addresses
-from ._rules import EARLY_HOOKS, BaseChain, Blockage, Command, Place, Table
+from ._conditions import TAG, Condition, Field, FirewallRule, MatchExtent, Packet, read_addresses
+from ._rules import EARLY_HOOKS, BaseChain, Blockage, Command, FirewallTable, RulePosition
 
 VERDICTS_OF_TARGETS = {
     "ACCEPT": "accept",
@@ -70,8 +70,8 @@ def _run_nft(*arguments: str) -> list[dict[str, Any]]:
     return list(json.loads(run("nft", "--json", *arguments) or "{}").get("nftables", ()))
 
 
-class Nftables(Table):
-    """One table. Raises `RuntimeError` if it cannot be read."""
+class Nftables(FirewallTable):
+    """One table of nftables. Raises `RuntimeError` if it cannot be read."""
 
     def __init__(self, family: str, name: str, bases: list[BaseChain]) -> None:
         super().__init__(f"the nftables table {name}", _VERSIONS[family], bases)
@@ -89,7 +89,7 @@ class Nftables(Table):
             return set()
         return self._with_extensions | {base.name for base in self.bases if base.name == base.hook.upper()}
 
-    def build_opening(self, packet: Packet, place: Place) -> Command:
+    def build_opening(self, packet: Packet, place: RulePosition) -> Command:
         chain = " ".join((*self.key, place.chain))
         action = f"insert rule {chain} position {place.position}" if place.position else f"add rule {chain}"
         if packet.port:
@@ -101,17 +101,17 @@ class Nftables(Table):
             condition += f" ip daddr {packet.address}"
         return ["nft", f'{action} {condition} accept comment "{TAG}{packet.label}"']
 
-    def build_removal(self, chain: str, rule: Rule) -> Command:
+    def build_removal(self, chain: str, rule: FirewallRule) -> Command:
         return ["nft", "delete", "rule", *self.key, chain, "handle", str(rule.position)]
 
-    def _read_rules(self, entry: dict[str, Any]) -> Iterator[Rule]:
+    def _read_rules(self, entry: dict[str, Any]) -> Iterator[FirewallRule]:
         """Yield a rule, after one for each line of its verdict map."""
-        rule = Rule(entry["handle"], comment=entry.get("comment", ""))
+        rule = FirewallRule(entry["handle"], comment=entry.get("comment", ""))
         for statement in entry["expr"]:
             match statement:
                 case {"vmap": {"key": key, "data": lines}}:
                     for value, verdict in self._list_elements(lines, "map"):
-                        branch = Rule(rule.position, comment=rule.comment).combine_with(rule)
+                        branch = FirewallRule(rule.position, comment=rule.comment).combine_with(rule)
                         self._add_condition(branch, key, value, is_negated=False)
                         _read_statement(branch, verdict)
                         yield branch
@@ -127,7 +127,7 @@ class Nftables(Table):
                     _read_statement(rule, statement)
         yield rule
 
-    def _add_condition(self, rule: Rule, key: object, value: object, *, is_negated: bool) -> None:
+    def _add_condition(self, rule: FirewallRule, key: object, value: object, *, is_negated: bool) -> None:
         rule.conditions += _list_implied_conditions(key)
         field: Field
         match key:
@@ -152,7 +152,7 @@ class Nftables(Table):
         values = [_read_value(field, element) for element in self._list_elements(value)]
         rule.conditions.append(Condition(field, values, is_negated))
 
-    def _add_rows(self, rule: Rule, keys: Sequence[object], rows: Sequence[Sequence[object]]) -> None:
+    def _add_rows(self, rule: FirewallRule, keys: Sequence[object], rows: Sequence[Sequence[object]]) -> None:
         """Add the condition that some fields together are in a set."""
         for index, key in enumerate(keys):
             self._add_condition(rule, key, [row[index] for row in rows], is_negated=False)
@@ -160,7 +160,7 @@ class Nftables(Table):
             return
         choices = []
         for row in rows:
-            choice = Rule(rule.position)
+            choice = FirewallRule(rule.position)
             for key, value in zip(keys, row, strict=True):
                 self._add_condition(choice, key, value, is_negated=False)
             choices.append(choice)
@@ -208,12 +208,12 @@ def _list_implied_conditions(key: object) -> list[Condition]:
     return []
 
 
-def _add_other_condition(rule: Rule, key: object, value: object, *, is_negated: bool) -> None:
+def _add_other_condition(rule: FirewallRule, key: object, value: object, *, is_negated: bool) -> None:
     """Add a condition that is no comparison with a field of `Packet`."""
     share = None
     match key, value:
         case {"payload": {"field": "saddr"}}, {"prefix": {"len": 0}}:
-            share = Share.ALL
+            share = MatchExtent.ALL
         case {"payload": {"field": "saddr"}}, _:
             rule.sources = "unlisted" if is_negated else "listed"
         case _, {"set": _}:
@@ -224,26 +224,26 @@ def _add_other_condition(rule: Rule, key: object, value: object, *, is_negated: 
             rule.conditions.append(Condition.of_flags(_FLAGS, _list_flags(value), is_negated=is_negated))
         case _:
             share = _estimate(key, _list_words(value))
-    if share == Share.UNKNOWN:
+    if share == MatchExtent.UNKNOWN:
         _note_unknown(rule, key, is_negated=is_negated)
     elif share is not None:
         rule.shares.append(share.negate_if(is_negated))
 
 
-def _estimate(key: object, values: set[str]) -> Share:
+def _estimate(key: object, values: set[str]) -> MatchExtent:
     """Return the share of a condition that is the same for all ordinary traffic."""
     match key:
         case {"meta": {"key": "pkttype"}} | {"fib": {"result": "type"}}:
-            return Share.ALL if values & {"host", "unicast"} else Share.FEW
+            return MatchExtent.ALL if values & {"host", "unicast"} else MatchExtent.FEW
         case {"fib": {"result": "oif", "flags": ["saddr", *_]}}:  # whether a route leads back to the sender
-            return Share.FEW if values <= {"false", "0"} else Share.MOST
+            return MatchExtent.FEW if values <= {"false", "0"} else MatchExtent.MOST
         case {"ct": {"key": "status"}} if values <= {"dnat", "snat", "set"}:
-            return Share.FEW
+            return MatchExtent.FEW
         case {"exthdr": {"field": _}}:
-            return Share.FEW
+            return MatchExtent.FEW
         case {"&": [{"payload": {"field": "frag-off"}}, 0x1FFF]} if values == {"0"}:
-            return Share.MOST
-    return Share.UNKNOWN
+            return MatchExtent.MOST
+    return MatchExtent.UNKNOWN
 
 
 def _list_words(expression: object) -> set[str]:
@@ -254,25 +254,25 @@ def _list_flags(expression: object) -> list[str]:
     return [word for word in _list_words(expression) if word in _FLAGS]
 
 
-def _note_unknown(rule: Rule, expression: object, *, is_negated: bool = False) -> None:
+def _note_unknown(rule: FirewallRule, expression: object, *, is_negated: bool = False) -> None:
     """Note a condition that the node cannot evaluate."""
     words = _list_words(expression)
-    rule.shares.append(Share.UNKNOWN)
+    rule.shares.append(MatchExtent.UNKNOWN)
     rule.has_unknown_ports |= not words.isdisjoint(("dport", "proto-dst", "offset"))
     if is_negated and "saddr" in words:
         rule.sources = "unlisted"
 
 
-def _read_extension(rule: Rule, extension: dict[str, str] | None) -> None:
+def _read_extension(rule: FirewallRule, extension: dict[str, str] | None) -> None:
     """Read an extension of iptables. nft shows only its name, and before version 1.0.6 not even that."""
     if extension and extension["type"] == "target":
         rule.verdict = VERDICTS_OF_TARGETS.get(extension["name"], "")
     elif not extension or extension["name"] != "comment":
-        rule.shares.append(Share.UNKNOWN)
+        rule.shares.append(MatchExtent.UNKNOWN)
         rule.has_unknown_ports |= not extension or extension["name"] in _EXTENSIONS_WITH_PORTS
 
 
-def _read_statement(rule: Rule, statement: dict[str, Any]) -> None:
+def _read_statement(rule: FirewallRule, statement: dict[str, Any]) -> None:
     kind, details = next(iter(statement.items()))
     if kind in ("jump", "goto"):
         rule.verdict = kind
@@ -282,10 +282,10 @@ def _read_statement(rule: Rule, statement: dict[str, Any]) -> None:
     elif kind == "mangle":
         rule.verdict = "mark"
     elif kind in ("limit", "ct count", "quota") and isinstance(details, dict):
-        rule.shares.append(Share.FEW if details.get("inv") else Share.MOST)
+        rule.shares.append(MatchExtent.FEW if details.get("inv") else MatchExtent.MOST)
     elif kind in ("meter", "set"):  # it notes the sender, and can have a limit for each
         inner = details.get("stmt", [])
-        rule.shares.append(Share.ALL)
+        rule.shares.append(MatchExtent.ALL)
         for each in inner if isinstance(inner, list) else [inner]:
             _read_statement(rule, each)
     elif kind not in ("counter", "log", "notrack", "continue"):
@@ -297,12 +297,12 @@ class Firewalld(Nftables):
 
     def __init__(self, family: str, name: str, bases: list[BaseChain]) -> None:
         super().__init__(family, name, bases)
-        self._removals: dict[Rule, Command] = {}
+        self._removals: dict[FirewallRule, Command] = {}
         if any(re.fullmatch(_LATE_CHAIN.format(zone=".+"), chain) for chain in self.chains):  # firewall-cmd is slow
             for description in re.split(r"\n(?=\S)", run("firewall-cmd", "--list-all-zones")):
                 self._label_openings(description)
 
-    def build_opening(self, packet: Packet, place: Place) -> Command:  # noqa: ARG002 - it has zones
+    def build_opening(self, packet: Packet, place: RulePosition) -> Command:  # noqa: ARG002 - it has zones
         if packet.port:
             destination = _DESTINATION.format(address=packet.address) if packet.address else ""
             rule = _RICH_RULE.format(destination=destination, port=packet.format_ports(), protocol=packet.protocol)
@@ -311,7 +311,7 @@ class Firewalld(Nftables):
             return ["firewall-cmd", "--zone=trusted", f"--add-interface={HOST_VETH_PREFIX}+"]
         return []  # visitors of public addresses need a policy, which firewalld cannot add without a reload
 
-    def build_removal(self, chain: str, rule: Rule) -> Command:  # noqa: ARG002
+    def build_removal(self, chain: str, rule: FirewallRule) -> Command:  # noqa: ARG002
         return self._removals[rule]
 
     def list_blockages(self, packet: Packet, *, is_limited: bool) -> Iterator[Blockage]:
@@ -319,7 +319,7 @@ class Firewalld(Nftables):
             packet = packet._replace(state="established")  # firewalld treats what is translated alike
         return super().list_blockages(packet, is_limited=is_limited)
 
-    def is_misplaced(self, chain: str, opening: Rule, packets: Sequence[Packet]) -> bool:  # noqa: ARG002
+    def is_misplaced(self, chain: str, opening: FirewallRule, packets: Sequence[Packet]) -> bool:  # noqa: ARG002
         return False
 
     def _is_overridden(self, base: BaseChain, packet: Packet) -> bool:  # noqa: ARG002
@@ -341,7 +341,7 @@ class Firewalld(Nftables):
             packet = Packet.to_port(4, "", found["protocol"], int(found["port"]), found["address"] or "")
             packet = packet.extend_to(int(found["last"] or packet.port))
             for rule in reversed(self.chains.get(_LATE_CHAIN.format(zone=zone), [])):
-                is_alike = rule.measure(packet) == Share.ALL and rule.is_plain != bool(packet.address)
+                is_alike = rule.measure(packet) == MatchExtent.ALL and rule.is_plain != bool(packet.address)
                 if is_alike and rule.verdict == "accept" and not rule.sources and not rule.label:
                     rule.comment = TAG + packet.label
                     self._removals[rule] = ["firewall-cmd", f"--zone={zone}", f"--remove-rich-rule={found[0]}"]

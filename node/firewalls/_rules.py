@@ -6,7 +6,7 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Literal, NamedTuple
 
-from ._conditions import REFUSALS, Packet, Rule, Share
+from ._conditions import REFUSALS, FirewallRule, MatchExtent, Packet
 
 Command = list[str]
 Extent = Literal["all", "strangers", "unknown"]
@@ -32,8 +32,8 @@ class BaseChain(NamedTuple):
     drops: bool  # what no rule decides
 
 
-class Place(NamedTuple):
-    """Where an opening belongs."""
+class RulePosition(NamedTuple):
+    """Where in another firewall a rule of the node has to be inserted."""
 
     chain: str
     position: int  # of the rule that follows it; 0 for the end of the chain
@@ -49,25 +49,25 @@ class Blockage(NamedTuple):
     extent: Extent = "all"  # or only visitors who are not on the owner's list; or the node cannot tell
 
 
-class Table(ABC):
+class FirewallTable(ABC):
     """The rules of one firewall, as they were when it was read."""
 
     def __init__(self, name: str, versions: Collection[int], bases: list[BaseChain]) -> None:
         self.name = name
         self.versions = versions  # of IP
         self.bases = bases
-        self.chains: dict[str, list[Rule]] = {}
-        self._flattened: dict[str, list[Rule]] = {}
+        self.chains: dict[str, list[FirewallRule]] = {}
+        self._flattened: dict[str, list[FirewallRule]] = {}
 
     @abstractmethod
-    def build_opening(self, packet: Packet, place: Place) -> Command:
+    def build_opening(self, packet: Packet, place: RulePosition) -> Command:
         """Return the command that accepts some traffic."""
 
     @abstractmethod
-    def build_removal(self, chain: str, rule: Rule) -> Command:
+    def build_removal(self, chain: str, rule: FirewallRule) -> Command:
         """Return the command that deletes one of the node's rules."""
 
-    def list_openings(self) -> list[tuple[str, Rule]]:
+    def list_openings(self) -> list[tuple[str, FirewallRule]]:
         """Return the node's rules, each with its chain."""
         return [(chain, rule) for chain, rules in self.chains.items() for rule in rules if rule.label]
 
@@ -91,7 +91,7 @@ class Table(ABC):
             for base in self._list_bases(packet, "output"):
                 yield from self._judge(base, packet.build_reply())
 
-    def is_misplaced(self, chain: str, opening: Rule, packets: Sequence[Packet]) -> bool:
+    def is_misplaced(self, chain: str, opening: FirewallRule, packets: Sequence[Packet]) -> bool:
         """Return whether an opening is at another place than a new one would be, as before a ban."""
         rules = self.chains[chain]
         following = next((rule.position for rule in rules[rules.index(opening) :] if not rule.label), 0)
@@ -103,7 +103,7 @@ class Table(ABC):
                     places.append(self._find_place(base, self._trace(base.name, packet, opening.comment), packet))
                 elif path and path[-1] in rules and not path[-1].is_plain:  # earlier releases have added it behind that
                     places += filter(None, [self._find_place(base, path, packet)])
-        return bool(places) and Place(chain, following) not in places
+        return bool(places) and RulePosition(chain, following) not in places
 
     def _judge(self, base: BaseChain, packet: Packet) -> Iterator[Blockage]:
         """Yield a blockage without a command, unless an ordinary visitor is sure to pass a chain."""
@@ -127,14 +127,14 @@ class Table(ABC):
         outcomes = known[chain] = set()
         for rule in self.chains.get(chain, ()):
             share = rule.measure(packet)
-            if share < Share.UNKNOWN:
+            if share < MatchExtent.UNKNOWN:
                 continue
             results = self._list_outcomes(rule.target, packet, known) if rule.target else _OUTCOMES.get(rule.verdict)
             if not results:
                 continue
             goes_on = rule.verdict == "jump" and "return" in results
             outcomes |= results - {"return"} if goes_on else results
-            if share > Share.UNKNOWN and not goes_on:
+            if share > MatchExtent.UNKNOWN and not goes_on:
                 return outcomes
         outcomes.add("return")
         return outcomes
@@ -146,25 +146,25 @@ class Table(ABC):
         """Return whether a refused packet has its opening, so that the owner has put the refusal before that."""
         return any(rule.label == packet.label and rule.may_match(packet) for rule in self._flatten(base.name))
 
-    def _find_place(self, base: BaseChain, path: Sequence[Rule], packet: Packet) -> Place | None:
+    def _find_place(self, base: BaseChain, path: Sequence[FirewallRule], packet: Packet) -> RulePosition | None:
         """Return the place behind all bans on the path to a refusal, or None if no opening is needed and safe."""
         if not _is_refused(base, path) or not self._is_last_resort(base, path, packet):
             return None
         accepting = [rule for rule in self._flatten(base.name) if rule.verdict == "accept"]
-        allowances = [rule for rule in accepting if rule.measure(packet) < Share.ALL]
+        allowances = [rule for rule in accepting if rule.measure(packet) < MatchExtent.ALL]
         if any(rule.names(packet) and rule.may_match(packet) and not rule.label for rule in (*path, *allowances)):
             return None
-        place = Place(base.name, path[0].position if path else 0)
+        place = RulePosition(base.name, path[0].position if path else 0)
         for jump, following in pairwise(path):
             refusals = [rule for rule in self._flatten(jump.target) if rule.verdict in REFUSALS]
             if not any(rule.is_selective(packet) and rule.may_match(packet) for rule in refusals):
                 break
             if self._is_shared(jump.target):  # other traffic is sent there to be refused
                 return None
-            place = Place(jump.target, following.position)
+            place = RulePosition(jump.target, following.position)
         return place
 
-    def _is_last_resort(self, base: BaseChain, path: Sequence[Rule], packet: Packet) -> bool:
+    def _is_last_resort(self, base: BaseChain, path: Sequence[FirewallRule], packet: Packet) -> bool:
         """Return whether a refusal only gets what no other rule is for.
 
         One with a condition on details does not if a ban follows, which an opening would bypass. Nor does it if it
@@ -186,14 +186,14 @@ class Table(ABC):
         jumps = {(name, rule.position) for name, rules in self.chains.items() for rule in rules if rule.target == chain}
         return len(jumps) > 1
 
-    def _flatten(self, chain: str) -> list[Rule]:
+    def _flatten(self, chain: str) -> list[FirewallRule]:
         """Return the rules of a chain, in which those of other chains replace the jumps to them."""
         if chain not in self._flattened:
             self._flattened[chain] = self._flatten_rules(self.chains.get(chain, ()))
         return self._flattened[chain]
 
-    def _flatten_rules(self, rules: Sequence[Rule]) -> list[Rule]:
-        flat: list[Rule] = []
+    def _flatten_rules(self, rules: Sequence[FirewallRule]) -> list[FirewallRule]:
+        flat: list[FirewallRule] = []
         has_exemptions = False
         for rule in rules:
             effective = replace(rule, sources="unlisted") if has_exemptions and not rule.sources else rule
@@ -201,7 +201,7 @@ class Table(ABC):
             has_exemptions |= rule.verdict == "return" and bool(rule.sources)
         return flat
 
-    def _trace(self, chain: str, packet: Packet, without: str | None = None) -> list[Rule]:
+    def _trace(self, chain: str, packet: Packet, without: str | None = None) -> list[FirewallRule]:
         """Return the rule that decides on a packet, after the jumps that lead to it; nothing if none decides.
 
         A port that is open to only some addresses is open as its owner wants it. ``without`` is a comment to skip.
@@ -210,11 +210,13 @@ class Table(ABC):
         is_throttled = False  # the refusal behind a rate limit is for floods
         for rule in self.chains.get(chain, ()):
             share = rule.measure(packet)
-            if rule.comment == without or share == Share.NONE:
+            if rule.comment == without or share == MatchExtent.NONE:
                 continue
             if rule.verdict == "accept":
                 admits_some = rule.names(packet) and rule.label in ("", packet.label)
-                admits_all = share == Share.ALL and (rule.is_plain or packet.port)  # containers need more than SYN
+                admits_all = share == MatchExtent.ALL and (
+                    rule.is_plain or packet.port
+                )  # containers need more than SYN
                 if admits_some or admits_all:
                     return [rule]
                 is_throttled |= not rule.is_selective(packet)
@@ -232,5 +234,5 @@ class Table(ABC):
         return []
 
 
-def _is_refused(base: BaseChain, path: Sequence[Rule]) -> bool:
+def _is_refused(base: BaseChain, path: Sequence[FirewallRule]) -> bool:
     return path[-1].verdict in REFUSALS if path else base.drops

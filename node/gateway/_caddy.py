@@ -51,7 +51,7 @@ _REMOVE_EMPTIED = (
 """Caddy does not sync its files. If a power cut empties one, Caddy replaces it only when its whole folder is gone."""
 
 
-class Setup(NamedTuple):
+class CaddySetup(NamedTuple):
     """What Caddy was last started with."""
 
     options: GatewayOptions
@@ -65,10 +65,10 @@ def names_folder(node_id: str) -> Path:
     return Path("/run/workloadmanager", f"names-{short_hash(node_id)}")
 
 
-def read_setup(folder: Path) -> Setup | None:
+def read_setup(folder: Path) -> CaddySetup | None:
     """Return the setup in a gateway's folder, or None if the node is not a gateway."""
     with suppress(FileNotFoundError, ValueError):
-        return msgspec.json.decode((folder / "setup.json").read_bytes(), type=Setup)
+        return msgspec.json.decode((folder / "setup.json").read_bytes(), type=CaddySetup)
     return None
 
 
@@ -142,7 +142,7 @@ class Caddy:
             setup = setup._replace(options=options)
         else:
             ask_port = next(port for port in _ASK_PORTS if not port_problem("127.0.0.1", port))
-            setup = Setup(options, ask_port, digest, str(self._names))
+            setup = CaddySetup(options, ask_port, digest, str(self._names))
             self._replace_configuration(setup)
         replace_private_file(self._folder / "setup.json", msgspec.json.encode(setup))
         self.hosts = frozenset(hosts_in(json.loads((self._folder / "caddy.json").read_bytes())))
@@ -213,7 +213,7 @@ class Caddy:
     def has_certificate(self, name: str) -> bool:
         return any(self.home.glob(f"certificates/*/{name}/{name}.crt"))
 
-    def _replace_configuration(self, setup: Setup) -> None:
+    def _replace_configuration(self, setup: CaddySetup) -> None:
         try:
             text = adapt(self._folder, setup.options, self._names, setup.ask_port)
         except RuntimeError as error:
@@ -231,12 +231,12 @@ class Caddy:
             return (self._folder / UNIT_FILE).read_text("utf-8").strip()
         return ""
 
-    def _start_unit(self, unit: str, setup: Setup) -> None:
+    def _start_unit(self, unit: str, setup: CaddySetup) -> None:
         _systemctl("start", unit)
         if not _wait_for_ports(setup) or not find_caddy(self._folder):
             raise _refusal("caddy does not start", f"read journalctl --unit {unit}, and {self.home / 'caddy.log'}")
 
-    def _start_child(self, setup: Setup) -> None:
+    def _start_child(self, setup: CaddySetup) -> None:
         if self._child:
             self._child.wait(_STOP_TIMEOUT)  # its ports are free only when its last thread has ended
         for port in PORTS:
@@ -268,7 +268,7 @@ def _systemctl(verb: str, unit: str) -> None:
         raise _refusal(f"systemctl {verb} {unit} fails: {error}", f"read journalctl --unit {unit}") from error
 
 
-def _wait_for_ports(setup: Setup, child: subprocess.Popen[bytes] | None = None) -> bool:
+def _wait_for_ports(setup: CaddySetup, child: subprocess.Popen[bytes] | None = None) -> bool:
     """Wait until Caddy listens. Return False if that takes too long, or if its process ends."""
     deadline = time.monotonic() + _START_TIMEOUT
     address = setup.options.listen or "127.0.0.1"

@@ -33,7 +33,7 @@ class _Entry(msgspec.Struct):
 
 
 class CaddyLog:
-    """The log in Caddy's home."""
+    """Reads Caddy's log, to find why a certificate was not issued."""
 
     def __init__(self, home: Path) -> None:
         self._file = home / "caddy.log"

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ...common.private_files import replace_private_file
 from ...errors import Unavailable
-from ...rules import Route, is_below
+from ...rules import PublishedRoute, is_below
 from ..system._loop_disks import make_traversable
 from ..system._workload import LocalWorkload
 
@@ -28,7 +28,7 @@ class Claim(msgspec.Struct, frozen=True):
     workload: str
     customer: str
     network: str
-    route: Route
+    route: PublishedRoute
     port: int  # at the network's egress address; unique, so a stale route reaches no other customer
     state: Literal["waiting", "granted", "lost"] = "waiting"
 
@@ -37,7 +37,9 @@ class Claim(msgspec.Struct, frozen=True):
         return self.workload, self.route.name
 
 
-class _Content(msgspec.Struct, frozen=True):
+class _ClaimsFile(msgspec.Struct, frozen=True):
+    """The stored claims of a gateway."""
+
     claims: tuple[Claim, ...] = ()
     last_port: int = _END_PORT - 1
 
@@ -48,10 +50,10 @@ class Claims:
     def __init__(self, file: Path, domain: str) -> None:
         self._file = file
         self._domain = domain
-        content = _Content()
+        content = _ClaimsFile()
         try:
             with suppress(FileNotFoundError):
-                content = msgspec.json.decode(file.read_bytes(), type=_Content)
+                content = msgspec.json.decode(file.read_bytes(), type=_ClaimsFile)
         except ValueError as error:
             raise Unavailable(f"{file} is damaged, or from a newer version: {error}") from error
         self._claims = {each.key: each for each in content.claims}
@@ -76,7 +78,7 @@ class Claims:
             return False
         return next((each for each in claims if each in (key, winner.key)), key) != key
 
-    def set_routes(self, workload: LocalWorkload, routes: Iterable[Route]) -> None:
+    def set_routes(self, workload: LocalWorkload, routes: Iterable[PublishedRoute]) -> None:
         """Replace the claims of a network. Names that it already had keep their position and their state."""
         wanted = {(workload.name, each.name): each for each in routes}
         ports = self._free_ports()
@@ -115,5 +117,5 @@ class Claims:
         claims = {key: settled(each) for key, each in claims.items()}
         if claims != self._claims:
             make_traversable(self._file.parent)
-            replace_private_file(self._file, msgspec.json.encode(_Content(tuple(claims.values()), self._last_port)))
+            replace_private_file(self._file, msgspec.json.encode(_ClaimsFile(tuple(claims.values()), self._last_port)))
             self._claims = claims

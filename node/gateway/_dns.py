@@ -20,7 +20,7 @@ class DnsRecords(NamedTuple):
     addresses: list[str]  # IPv4
 
 
-class Proof(NamedTuple):
+class DomainProof(NamedTuple):
     """What DNS says about a custom domain."""
 
     customer: str  # the threebot id of its owner; empty if it names none
@@ -38,17 +38,17 @@ def look_up(name: str) -> DnsRecords:
     return DnsRecords([each.lower().removesuffix(".") for each in (*aliases, canonical)], addresses)
 
 
-def find_proof(name: str, domain: str) -> Proof:
+def find_proof(name: str, domain: str) -> DomainProof:
     """Return the customer named by the CNAME of ``name``, or else of ``_owner.name``. Raise `NoAnswer` if unsure."""
     own = look_up(name)
     if customer := _customer_in(own, domain):
-        return Proof(customer, leads_here=True)
+        return DomainProof(customer, leads_here=True)
     owner = look_up(f"_owner.{name}")
     if customer := _customer_in(owner, domain):
-        return Proof(customer, leads_here=not set(own.addresses).isdisjoint(owner.addresses))
+        return DomainProof(customer, leads_here=not set(own.addresses).isdisjoint(owner.addresses))
     if not look_up(proof_of(1, domain)).addresses:  # then no CNAME to it can be seen
         raise NoAnswer(f"DNS has no address for *.{domain}, which the gateway's farmer has to repair")
-    return Proof("", leads_here=False)
+    return DomainProof("", leads_here=False)
 
 
 def find_foreign_ipv6(name: str, proof: str) -> list[str]:

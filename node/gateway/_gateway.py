@@ -22,7 +22,7 @@ from ...client import InProgress
 from ...client.web_names import web_name
 from ...common.words import brief
 from ...errors import InputError, Unavailable, in_words
-from ...rules import MAX_SITES, RESERVED_PREFIX, Route, is_below, is_host_name, proof_of, routes_in
+from ...rules import MAX_SITES, RESERVED_PREFIX, PublishedRoute, is_below, is_host_name, proof_of, routes_in
 from ..network._networks import NetworkManager
 from ..system._workload import LocalWorkload
 from ._caddy import REFUSAL_PAUSE, Caddy, accepts, is_own_address, names_folder
@@ -31,7 +31,7 @@ from ._caddyfile import GatewayOptions
 from ._certificates import find_near_end
 from ._claims import Claim, Claims, Key
 from ._dns import NoAnswer, find_foreign_ipv6, find_proof
-from ._routes import Routes
+from ._routes import GatewayRoutes
 
 logger = logging.getLogger(__name__)
 
@@ -44,7 +44,7 @@ _CADDY_TIMEOUT = 10.0  # seconds for Caddy to come back after it exited
 class RequestedRoutes(NamedTuple):
     """The names that a network asks to publish."""
 
-    routes: list[Route]  # validated, because they become paths and nftables rules
+    routes: list[PublishedRoute]  # validated, because they become paths and nftables rules
     problems: list[str]  # why the other names are invalid
 
 
@@ -68,7 +68,7 @@ class Gateway:
         self._notify = notify
         self._folder = folder
         self._caddy = Caddy(folder, names)
-        self._routes = Routes(names, networks)
+        self._routes = GatewayRoutes(names, networks)
         self._claims = Claims(folder / "claims.json", self._domain)
         self._lock = threading.Lock()
         self._blocked_file = folder / "blocked"
@@ -185,7 +185,7 @@ class Gateway:
             advice = f"{advise_on_refusal(reason)}; {retry}" if is_pause(reason) else retry
             raise RuntimeError(f"{name} has no certificate yet, as the authority says: {reason}; {advice}")
 
-    def _problem_of(self, route: Route, iprange: str) -> str:
+    def _problem_of(self, route: PublishedRoute, iprange: str) -> str:
         name = route.name
         label = route.name.removesuffix(f".{self._domain}")
         if not is_host_name(name):

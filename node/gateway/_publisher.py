@@ -25,7 +25,9 @@ _MOVE_TIMEOUT = 600.0  # seconds after which such a container counts as failed
 
 
 @dataclass(slots=True)
-class _Name:
+class _PublicName:
+    """A name that is being published, with its status."""
+
     key: Key
     status: tuple[State, str]
     blocker: tuple[str, bool] = "", False  # the last result of `Gateway.blocker_of`
@@ -37,7 +39,9 @@ class _Name:
 
 
 class Publisher:
-    """The names of one network. Use it only from its task. ``notify`` is called when `has_news` turns true.
+    """Publishes the public names of one network at the gateway.
+
+    The names of one network. Use it only from its task. ``notify`` is called when `has_news` turns true.
 
     While ``is_stopped`` says so of its app, a name can wait for its container without a limit.
     """
@@ -46,7 +50,9 @@ class Publisher:
         self, gateway: Gateway, workload: LocalWorkload, notify: Callable[[], None], is_stopped: Callable[[], bool]
     ) -> None:
         routes, self._problems = gateway.read(workload)
-        self._names = [_Name((workload.name, each.name), ("pending", f"publishing {each.name}")) for each in routes]
+        self._names = [
+            _PublicName((workload.name, each.name), ("pending", f"publishing {each.name}")) for each in routes
+        ]
         self._gateway = gateway
         self._notify = notify
         self._is_stopped = is_stopped
@@ -85,7 +91,7 @@ class Publisher:
             data[CERTIFICATE_ENDS] = ends
         return [*refused, *statuses.values()], data
 
-    def _attempt(self, name: _Name) -> None:
+    def _attempt(self, name: _PublicName) -> None:
         if self._is_stopped():
             self._started = time.monotonic()
         is_waiting = time.monotonic() < name.probes_until and self._gateway.is_unanswered(name.key)
@@ -95,7 +101,7 @@ class Publisher:
         self._has_outcome = True
         self._notify()
 
-    def _serve(self, name: _Name) -> float:
+    def _serve(self, name: _PublicName) -> float:
         """Try to publish a name, and return the seconds until its next attempt."""
         name.probes_until = -math.inf
         try:

@@ -4,7 +4,7 @@ Begin with `_questions`, which checks grants. `_answers` writes the answers. `_s
 `_samples` keeps a day of that.
 """
 
-from ._questions import Questions
+from ._questions import QuestionHandler
 from ._sampler import Sampler
 
-__all__ = ["Questions", "Sampler"]
+__all__ = ["QuestionHandler", "Sampler"]

@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 
 from ...errors import printable
-from ...rules.hosting._grants import Grant
+from ...rules.hosting._grants import NodeQueryGrant
 from ..system._logs import follow, time_of
 from ..system._workload import LocalWorkload
 from ._samples import read_samples
@@ -20,7 +20,7 @@ _MAX_LOG_BYTES = 65_536  # of all lines as JSON
 _COLOURS = re.compile(r"\x1b\[[0-9;]*[mK]")
 
 
-class Log(msgspec.Struct):
+class LogTail(msgspec.Struct):
     """The newest lines of a log."""
 
     version: str  # changes when the log does
@@ -28,7 +28,7 @@ class Log(msgspec.Struct):
     is_cut: bool  # whether lines before these can be missing
 
 
-def write_answer(grant: Grant, workload: LocalWorkload, log: Path | None, now: int) -> bytes:
+def write_answer(grant: NodeQueryGrant, workload: LocalWorkload, log: Path | None, now: int) -> bytes:
     """Return the JSON with what the customer does not have yet."""
     limits = workload.limits
     answer = {
@@ -41,7 +41,7 @@ def write_answer(grant: Grant, workload: LocalWorkload, log: Path | None, now: i
     return msgspec.json.encode(answer)
 
 
-def read_log(path: Path, grant: Grant) -> Log | None:
+def read_log(path: Path, grant: NodeQueryGrant) -> LogTail | None:
     """Return the lines that a grant asks for, or None if the log has not changed.
 
     The customer gets her last line again, because the program may have continued it.
@@ -60,7 +60,7 @@ def read_log(path: Path, grant: Grant) -> Log | None:
         if size > _MAX_LOG_BYTES:
             break
         lines.append(line)
-    return Log(version, lines[::-1], is_cut=len(lines) < len(written) or len(lines) == _MAX_LINES)
+    return LogTail(version, lines[::-1], is_cut=len(lines) < len(written) or len(lines) == _MAX_LINES)
 
 
 def _split_line(line: bytes) -> tuple[str, str]:

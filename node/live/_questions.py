@@ -13,9 +13,9 @@ from ...errors import InputError, NotFound, PermissionDenied, WorkloadManagerErr
 from ...models.manager import Manager
 from ...models.replies import Question
 from ...rules.hosting._grants import answer_message, check_grant_time, is_grant_signed, read_grant
-from ..ssh import Inside
-from ..ssh._keys import Keys
-from ..trust._store import Origin
+from ..ssh import WorkloadAccess
+from ..ssh._keys import CustomerKeys
+from ..trust._store import ReservationIdentity
 from ._answers import encrypt_answer, write_answer
 
 logger = logging.getLogger(__name__)
@@ -26,14 +26,17 @@ _LOOKUP_TIMEOUT = 2.0  # seconds to wait for a customer's new key
 _MAX_REFUSAL_LENGTH = 250
 
 
-class Questions:
-    """The node's side of the mailbox. It needs no long poll of its own, as a question ends the one for workloads."""
+class QuestionHandler:
+    """Answers the dashboard's questions for logs and usage, which the server holds for this node.
 
-    def __init__(self, manager: Manager, key: signing.Key, folder: Path, inside: Inside) -> None:
+    The node's side of the mailbox. It needs no long poll of its own, as a question ends the one for workloads.
+    """
+
+    def __init__(self, manager: Manager, key: signing.Key, folder: Path, inside: WorkloadAccess) -> None:
         self._manager = manager
         self._key = key
         self._inside = inside
-        self._keys = Keys(manager, folder)
+        self._keys = CustomerKeys(manager, folder)
         self._lock = threading.Lock()
         self._answered = 0  # how many so far
         self._refused = -math.inf  # when the server last had no mailbox
@@ -119,7 +122,7 @@ class Questions:
         except ValueError as error:
             raise InputError("nothing can be encrypted to the key in the grant") from error
 
-    def _verify_customer(self, gwid: str, question: Question) -> Origin:
+    def _verify_customer(self, gwid: str, question: Question) -> ReservationIdentity:
         """Return the reservation of a workload, if the latest key of its customer has signed the question."""
         owner = self._keys.owner_of(gwid)
         if owner is None:

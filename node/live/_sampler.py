@@ -11,8 +11,8 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from ...rules import container_resources
-from ..ssh._inside import runs
 from ..ssh._usage import find_memory_file, read_memory, read_processor_seconds
+from ..ssh._workload_access import runs
 from ..system._cgroup import find_cgroups
 from ..system._proc import find_proc_folder
 from ..tasks._task import Task

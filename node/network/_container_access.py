@@ -15,19 +15,22 @@ from ..system._workload import LocalWorkload
 from ..tasks._task import Task
 from ._namespace import Namespace
 from ._open_ports import OpenPorts
-from ._shared_members import Members
-from ._shared_router import Junctions
+from ._shared_members import SharedNetworkMembers
+from ._shared_router import SharedRouters
 
 logger = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class Reach:
-    """Thread-safe. Each method is idempotent."""
+class ContainerAccess:
+    """Gives containers their open ports and shared networks, and takes them away.
+
+    Thread-safe. Each method is idempotent.
+    """
 
     ports: OpenPorts
-    _members: Members
-    _junctions: Junctions
+    _members: SharedNetworkMembers
+    _routers: SharedRouters
     _dependencies: Dependencies
     _unseal: Callable[[str], str]
     _lock: threading.Lock = field(default_factory=threading.Lock)
@@ -115,7 +118,7 @@ class Reach:
             self._spread_names(task)
 
     def _connect_members(self, customer: str) -> None:
-        self._junctions.sync(customer, self._members.list_by_customer(customer))
+        self._routers.sync(customer, self._members.list_by_customer(customer))
 
     def _spread_names(self, task: Task) -> None:
         """Update the /etc/hosts of a customer's members. One with a full disk does not fail the others."""

@@ -76,6 +76,8 @@ _HAIRPIN_CHAIN = Template(f"""
 
 
 class Port(NamedTuple):
+    """A port of the node, with its protocol."""
+
     protocol: str
     number: int
 
@@ -94,8 +96,8 @@ class Port(NamedTuple):
         return f"{self.protocol} . {self.number}"
 
 
-class Target(NamedTuple):
-    """The port of a container."""
+class ForwardTarget(NamedTuple):
+    """The address and the port of a container, to which an open port leads."""
 
     netns_name: str
     address: str
@@ -105,9 +107,9 @@ class Target(NamedTuple):
 class Forwarding:
     """The rules for those open ports whose networks exist, also if only an earlier agent has set them up."""
 
-    def __init__(self, targets: Mapping[Port, Target], lan: Lan) -> None:
+    def __init__(self, targets: Mapping[Port, ForwardTarget], lan: Lan) -> None:
         self.lan = lan
-        self.targets: dict[Port, Target] = {}
+        self.targets: dict[Port, ForwardTarget] = {}
         self.egress: dict[Port, str] = {}  # the address to which the host sends each
         for port, target in sorted(targets.items()):
             if lan.own and (address := lan.egress.get(name_host_veth(target.netns_name))):

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from ...client import ssh_protocol
 from ...errors import in_words
-from ...rules import Case, WorkloadKind, workloads_of
+from ...rules import ReservationState, WorkloadKind, workloads_of
 from ...rules.hosting._sites import build_routes
 from ..system._process import enter_netns, run
 from ..system._workload import LocalWorkload
@@ -53,7 +53,7 @@ class GatewayAccess(NamedTuple):
     published: frozenset[tuple[str, int]]  # each address with its port
 
 
-def plan_gateway_access(case: Case) -> Iterator[tuple[str, GatewayAccess]]:
+def plan_gateway_access(case: ReservationState) -> Iterator[tuple[str, GatewayAccess]]:
     """Yield the name of each network of a signed text that has gateways, with what they may reach.
 
     A gateway runs nothing of the reservation. It publishes a name, or it is the hub, which an app lists first.
@@ -90,7 +90,10 @@ class _Written(NamedTuple):
 
 
 class GatewayFilter:
-    """Thread-safe. ``find_access`` reads the latest signed text of a network."""
+    """Lets gateways reach only the published ports of a network.
+
+    Thread-safe. ``find_access`` reads the latest signed text of a network.
+    """
 
     def __init__(self, networks: NetworkManager, find_access: Callable[[LocalWorkload], GatewayAccess | None]) -> None:
         self._networks = networks

@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from urllib.parse import parse_qsl
 
-from ..system._logs import FOLLOW_INTERVAL, Logs, follow
+from ..system._logs import FOLLOW_INTERVAL, ContainerLogs, follow
 from ..system._process import enter_netns
 from ._namespace import Namespace
 
@@ -31,7 +31,7 @@ _UNKNOWN = b"This network has no container with these logs. Ask for /7-2/log, wi
 class LogServer:
     """Listens at the node's address in each customer network. Thread-safe."""
 
-    def __init__(self, logs: Logs) -> None:
+    def __init__(self, logs: ContainerLogs) -> None:
         self._logs = logs
         self._lock = threading.Lock()
         self._servers: dict[str, tuple[Namespace, str, asyncio.Server]] = {}  # with their addresses, by namespace name

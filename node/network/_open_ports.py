@@ -7,11 +7,11 @@ from shutil import which
 import msgspec
 
 from ...common.private_files import replace_private_file
-from .._options import Options
+from .._options import MachineOptions
 from ..firewalls._listeners import find_listeners
 from ..system._workload import LocalWorkload
 from ._firewall import Firewall
-from ._forwarding import Port, Target
+from ._forwarding import ForwardTarget, Port
 from ._namespace import Namespace
 from ._networks import NetworkManager
 
@@ -35,9 +35,9 @@ def read_open_ports(folder: Path) -> list[Port]:
 
 
 class OpenPorts:
-    """Call it from one thread at a time."""
+    """The ports of the node that lead to containers. Call it from one thread at a time."""
 
-    def __init__(self, options: Options, firewall: Firewall, networks: NetworkManager) -> None:
+    def __init__(self, options: MachineOptions, firewall: Firewall, networks: NetworkManager) -> None:
         self._options = options
         self._firewall = firewall
         self._networks = networks
@@ -115,10 +115,10 @@ def _load(folder: Path) -> dict[str, _Holder]:
         return {}
 
 
-def _list_targets(holders: Iterable[_Holder]) -> dict[Port, Target]:
+def _list_targets(holders: Iterable[_Holder]) -> dict[Port, ForwardTarget]:
     """Return where each port leads. While a service hands one to another, the later one has it."""
     return {
-        Port.parse(port): Target(holder.netns_name, holder.address, inner)
+        Port.parse(port): ForwardTarget(holder.netns_name, holder.address, inner)
         for holder in holders
         for port, inner in holder.ports.items()
     }

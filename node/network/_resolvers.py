@@ -26,7 +26,7 @@ _MARKER = "had-names"  # in the node's folder
 _CHOICE = "nameserver"  # in the node's folder: the option that it last ran with, for the doctor
 
 
-class NameWatch:
+class NameServerMonitor:
     """Notices that no name server works any more. A machine on which none has ever worked is meant to have none."""
 
     def __init__(self, folder: Path, nameserver: str) -> None:

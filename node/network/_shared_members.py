@@ -16,7 +16,7 @@ from ._namespace import Namespace
 _FILE = "shared-networks.json"
 
 
-class Member(msgspec.Struct, frozen=True):
+class SharedNetworkMember(msgspec.Struct, frozen=True):
     """A container in shared networks. It is stored as JSON: do not rename its fields."""
 
     customer: str
@@ -34,8 +34,10 @@ class _Name(NamedTuple):
     name: str
 
 
-class _Content(msgspec.Struct, frozen=True):
-    members: dict[str, Member] = {}  # by the name of their container
+class _MembersFile(msgspec.Struct, frozen=True):
+    """The stored members of shared networks."""
+
+    members: dict[str, SharedNetworkMember] = {}  # by the name of their container
     names: list[_Name] = []  # the oldest first
 
 
@@ -54,8 +56,8 @@ def read_neighbours(container: LocalWorkload) -> dict[str, str]:
     return others | own
 
 
-class Members:
-    """Call it from one thread at a time."""
+class SharedNetworkMembers:
+    """The containers in the networks that a customer's apps share. Call it from one thread at a time."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -64,7 +66,7 @@ class Members:
     def __contains__(self, container: LocalWorkload) -> bool:
         return container.name in self._content.members
 
-    def list_by_customer(self, customer: str) -> list[Member]:
+    def list_by_customer(self, customer: str) -> list[SharedNetworkMember]:
         return [member for member in self._content.members.values() if member.customer == customer]
 
     def check(self, container: LocalWorkload, netns: Namespace) -> None:
@@ -82,7 +84,7 @@ class Members:
 
     def join(self, container: LocalWorkload, netns: Namespace) -> None:
         """Put a container into its networks, and take it out of others. It keeps its earlier names."""
-        member = Member(
+        member = SharedNetworkMember(
             customer=container.customer,
             reservation_id=container.reservation_id,
             netns_name=netns.name,
@@ -106,8 +108,8 @@ class Members:
         names = [each for each in self._content.names if each.container != container.name or each in kept]
         self._save(self._content.members, names)
 
-    def _save(self, members: dict[str, Member], names: list[_Name]) -> None:
-        content = _Content({each.container: members[each.container] for each in names}, names)
+    def _save(self, members: dict[str, SharedNetworkMember], names: list[_Name]) -> None:
+        content = _MembersFile({each.container: members[each.container] for each in names}, names)
         if content != self._content:
             replace_private_file(self._folder / _FILE, msgspec.json.encode(content))
             self._content = content
@@ -118,8 +120,8 @@ def _list_names(container: LocalWorkload) -> list[_Name]:
     return [_Name(container.name, network, name.lower()) for network, names in networks.items() for name in names]
 
 
-def _load(folder: Path) -> _Content:
+def _load(folder: Path) -> _MembersFile:
     try:
-        return msgspec.json.decode((folder / _FILE).read_bytes(), type=_Content)
+        return msgspec.json.decode((folder / _FILE).read_bytes(), type=_MembersFile)
     except FileNotFoundError:
-        return _Content()
+        return _MembersFile()

@@ -20,7 +20,7 @@ from ..system._process import enter_netns, hash_name, ip, ip_batch, run
 from ._lan import nft_list
 from ._namespace import DIRECT_LINK, SHARED_LINK, list_links, path_of_netns, prefix_of_customer
 from ._segments import MARKS
-from ._shared_members import Member
+from ._shared_members import SharedNetworkMember
 
 _SENT = "0x776d7301"  # marks what a member has sent from its own address
 _RECEIVED = "0x776d7302"  # marks what only a member may get
@@ -68,14 +68,17 @@ class _Link(NamedTuple):
     others: set[str]  # those in other namespaces; with a route, the rules can refuse them at once
 
 
-class Junctions:
-    """Call it from one thread at a time. It also finds the namespaces that only an earlier agent has set up."""
+class SharedRouters:
+    """The network namespaces that route between the apps of a shared network.
+
+    Call it from one thread at a time. It also finds the namespaces that only an earlier agent has set up.
+    """
 
     def __init__(self, node_id: str) -> None:
         self._node_id = node_id
         self._written: dict[str, _Link] = {}  # by the name of the namespace
 
-    def sync(self, customer: str, members: Sequence[Member]) -> None:
+    def sync(self, customer: str, members: Sequence[SharedNetworkMember]) -> None:
         """Connect the members of a customer, and nobody else. This runs no program if nothing has changed."""
         junction = Path(path_of_netns(f"ws-{hash_name(self._node_id, customer)}"))
         linked = {member.netns_name for member in members if member.networks}
@@ -114,7 +117,7 @@ class Junctions:
         self._written[path.name] = link
 
 
-def _plan_link(netns_name: str, members: Sequence[Member]) -> _Link:
+def _plan_link(netns_name: str, members: Sequence[SharedNetworkMember]) -> _Link:
     own = [member for member in members if member.netns_name == netns_name and member.networks]
     networks = []
     for network in sorted({network for member in own for network in member.networks}):

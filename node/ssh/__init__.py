@@ -17,16 +17,16 @@ from typing import TYPE_CHECKING
 from ...common.lazy_names import import_on_use
 
 if TYPE_CHECKING:
-    from ._inside import Inside
-    from ._ports import Ports, check_port
+    from ._ports import SshSockets, check_port
     from ._server import SshServer
+    from ._workload_access import WorkloadAccess
 else:
     _LAZY_NAMES = {
-        "._inside": ["Inside"],
-        "._ports": ["Ports", "check_port"],
+        "._workload_access": ["WorkloadAccess"],
+        "._ports": ["SshSockets", "check_port"],
         "._server": ["SshServer"],
     }
     __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
 
 
-__all__ = ["Inside", "Ports", "SshServer", "check_port"]
+__all__ = ["SshServer", "SshSockets", "WorkloadAccess", "check_port"]

@@ -28,10 +28,10 @@ def is_congested(connection: socket.socket) -> bool:
     return not poll.poll(0)
 
 
-async def read_line(line: socket.socket) -> tuple[messages.Answer | None, list[int]]:
+async def read_line(line: socket.socket) -> tuple[messages.AgentReply | None, list[int]]:
     """Return the outcome on a line (see `_messages`), or None if the agent closed it without one."""
     await _until_ready(line.fileno())
-    return messages.receive(line, messages.Answer)
+    return messages.receive(line, messages.AgentReply)
 
 
 async def serve_tool(
@@ -68,7 +68,7 @@ async def serve_tool(
                 os.close(output)
 
 
-def report(process: asyncssh.SSHServerProcess[bytes], outcome: messages.Answer) -> None:
+def report(process: asyncssh.SSHServerProcess[bytes], outcome: messages.AgentReply) -> None:
     if outcome.kind:
         process.exit_with_signal(outcome.kind, msg=outcome.message)
     else:

@@ -1,7 +1,8 @@
 """A program that runs one command for a customer and cleans up after it, even if the agent dies meanwhile.
 
-It imports only the standard library, and starts in milliseconds. Its argument is a `Job` as JSON. When ``lifeline``
-closes, it kills the command, which killing ``podman exec`` would not do. It always unpauses a container that it paused.
+It imports only the standard library, and starts in milliseconds. Its argument is a `SupervisedCommand` as JSON. When
+``lifeline`` closes, it kills the command, which killing ``podman exec`` would not do. It always unpauses a container
+that it paused.
 """
 
 import ctypes
@@ -30,8 +31,8 @@ _POLL_INTERVAL = 0.1  # seconds
 _THAW_ATTEMPTS = 3
 
 
-class Job(NamedTuple):
-    """What the keeper does."""
+class SupervisedCommand(NamedTuple):
+    """A command that the supervising process of an SSH tool runs, and ends when the customer leaves."""
 
     lifeline: int
     argv: list[str]
@@ -41,7 +42,7 @@ class Job(NamedTuple):
     on_host: bool = False  # whether the command is no ``podman exec``, so that killing it is enough
 
 
-def keep(job: Job) -> int:
+def keep(job: SupervisedCommand) -> int:
     """Run a job, and return the exit status of its command."""
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda *_: None)  # unlike an ignored signal, the command does not inherit this
@@ -64,7 +65,7 @@ def _podman(*argv: str) -> bool:
     return not subprocess.call(["podman", *argv], stdin=null, stdout=null, stderr=null)  # noqa: S603, S607
 
 
-def _run(job: Job) -> int:
+def _run(job: SupervisedCommand) -> int:
     prepare = _as_customer(job) if job.folder >= 0 else None
     child = subprocess.Popen(job.argv, preexec_fn=prepare, env={"PATH": os.environ["PATH"]} if prepare else None)  # noqa: S603
     poll = select.poll()
@@ -79,7 +80,7 @@ def _run(job: Job) -> int:
     return status if status >= 0 else 128 - status
 
 
-def _as_customer(job: Job) -> Callable[[], None]:
+def _as_customer(job: SupervisedCommand) -> Callable[[], None]:
     """Return a ``preexec_fn`` that makes the child root in a user namespace with the customer's UIDs."""
     unshare = lambda: os.unshare(os.CLONE_NEWUSER)  # noqa: E731
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, preexec_fn=unshare) as holder:  # noqa: S607
@@ -146,4 +147,4 @@ def _descends(pid: int, parents: dict[int, int]) -> bool:
 
 
 if __name__ == "__main__":
-    sys.exit(keep(Job(*json.loads(sys.argv[1]))))
+    sys.exit(keep(SupervisedCommand(*json.loads(sys.argv[1]))))

@@ -10,7 +10,7 @@ from pathlib import Path
 from ... import rules
 from ...errors import WorkloadManagerError, in_words
 from ...models.manager import Manager
-from ..trust._store import Customer, Origin, TrustStore
+from ..trust._store import PinnedKey, ReservationIdentity, TrustStore
 from ..trust._verify import data_in, latest_key
 
 logger = logging.getLogger(__name__)
@@ -19,7 +19,7 @@ _LOOKUP_INTERVAL = 0.1  # seconds between key lookups at the server; anybody can
 _MAX_WAITING = 512  # lookups, each of which can hold a socket of a login
 
 
-class Keys:
+class CustomerKeys:
     """A customer logs in with the pinned key, or with the latest key in its chain of signed rotations.
 
     Thread-safe. Lookups run in a background thread, so a server that does not answer delays no login for long.
@@ -29,8 +29,8 @@ class Keys:
         self._manager = manager
         self._store = TrustStore(folder)
         self._lock = threading.Lock()
-        self._followed: dict[int, tuple[str, Customer]] = {}  # by threebot id: a pinned key, and its latest rotation
-        self._wanted: dict[int, tuple[Origin, list[Future[None]]]] = {}  # with those who wait for each
+        self._followed: dict[int, tuple[str, PinnedKey]] = {}  # by threebot id: a pinned key, and its latest rotation
+        self._wanted: dict[int, tuple[ReservationIdentity, list[Future[None]]]] = {}  # with those who wait for each
         self._changed = threading.Condition()
         self._is_closed = False
         threading.Thread(target=self._follow_all, name="ssh keys", daemon=True).start()
@@ -42,14 +42,14 @@ class Keys:
         with self._lock:
             self._store.close()
 
-    def owner_of(self, gwid: str) -> tuple[Origin, str] | None:
+    def owner_of(self, gwid: str) -> tuple[ReservationIdentity, str] | None:
         """Return the reservation of a workload on this node, and its customer's key; None if either is unknown."""
         with self._lock, self._store.transaction():
             origin = self._store.origin_of_workload(gwid)
         key = self._customer(origin.tid)[1].key if origin else ""
         return (origin, key) if origin and key else None
 
-    def allows_exec(self, gwid: str, origin: Origin, *, predates_shells: bool) -> bool:
+    def allows_exec(self, gwid: str, origin: ReservationIdentity, *, predates_shells: bool) -> bool:
         """Return whether the customer may run commands in a container without the consent of its co-signers."""
         with self._lock, self._store.transaction():
             text = self._store.text(origin)
@@ -59,7 +59,7 @@ class Keys:
         workload_id = rules.parse_gwid(gwid).workload_id
         return rules.is_shell_allowed(data, origin.tid, workload_id, predates_shells=predates_shells)
 
-    def look_up(self, origin: Origin) -> Future[None]:
+    def look_up(self, origin: ReservationIdentity) -> Future[None]:
         """Queue a lookup of a customer's key rotations at the server. If too many wait, the future is done at once."""
         lookup = Future[None]()
         with self._changed:
@@ -71,7 +71,7 @@ class Keys:
             self._changed.notify()
         return lookup
 
-    def _customer(self, tid: int) -> tuple[str, Customer]:
+    def _customer(self, tid: int) -> tuple[str, PinnedKey]:
         """Return the pinned key, and the customer with the latest key."""
         with self._lock, self._store.transaction():
             pinned = self._store.customer(tid)

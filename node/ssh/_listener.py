@@ -60,7 +60,7 @@ class _HostKey(asyncssh.SSHKeyPair):
         return _SIGNATURE + self._sign(data)
 
 
-class Listener:
+class SshListener:
     """Accepts connections, and limits the number of those that have not logged in."""
 
     def __init__(self, public_key: bytes, questions: socket.socket, events: socket.socket) -> None:
@@ -73,11 +73,11 @@ class Listener:
         self.anonymous: dict[socket.socket, Source] = {}  # the oldest first
         self.logins: dict[int, asyncssh.SSHServerConnection] = {}
 
-    def ask(self, question: messages.Question) -> tuple[messages.Answer, list[int]]:
+    def ask(self, question: messages.Question) -> tuple[messages.AgentReply, list[int]]:
         """Return the agent's answer, which comes at once."""
         with suppress(OSError):
             messages.send(self._questions, question)
-            answer, descriptors = messages.receive(self._questions, messages.Answer)
+            answer, descriptors = messages.receive(self._questions, messages.AgentReply)
             if answer:
                 return answer, descriptors
         os._exit(0)  # the agent has ended
@@ -141,7 +141,7 @@ class Listener:
 class _Server(asyncssh.SSHServer):
     """One connection."""
 
-    def __init__(self, listener: Listener, client: socket.socket) -> None:
+    def __init__(self, listener: SshListener, client: socket.socket) -> None:
         self._listener = listener
         self._client = client
         self._login = 0
@@ -208,7 +208,7 @@ class _Server(asyncssh.SSHServer):
 
     async def _connect(self, host: str, port: int) -> SSHTCPStreamSession[bytes]:
         with ExitStack() as stack:
-            answer: messages.Answer | None
+            answer: messages.AgentReply | None
             answer, descriptors = self._listener.ask(messages.Connect(self._login, host, port))
             if descriptors:
                 answer, descriptors = await channels.read_line(
@@ -252,7 +252,9 @@ async def _warm_up() -> None:
 
 async def _listen(public_key: str, *descriptors: str) -> None:
     questions, events = (socket.socket(fileno=int(each)) for each in descriptors)
-    asyncio.get_running_loop().add_reader(events, Listener(bytes.fromhex(public_key), questions, events).handle_event)
+    asyncio.get_running_loop().add_reader(
+        events, SshListener(bytes.fromhex(public_key), questions, events).handle_event
+    )
     await asyncio.Event().wait()
 
 

@@ -13,11 +13,11 @@ from functools import partial
 from ... import rules, signing
 from ...errors import Overloaded, PermissionDenied, Unavailable, WorkloadManagerError, in_words
 from . import _messages as messages
-from ._inside import Inside
-from ._keys import Keys
-from ._messages import Answer
-from ._tools import Tools
-from ._work import Work
+from ._keys import CustomerKeys
+from ._messages import AgentReply
+from ._tool_session import ToolSession
+from ._tools import WorkloadTools
+from ._workload_access import WorkloadAccess
 
 logger = logging.getLogger(__name__)
 
@@ -28,43 +28,47 @@ _KEY_INTERVAL = 60.0  # seconds between key lookups for a customer who stays log
 
 @dataclass(slots=True)
 class _Login:
-    tools: Tools
+    """One SSH login of a customer."""
+
+    tools: WorkloadTools
     key: str
     checked: float = field(default_factory=time.monotonic)  # when the server was last asked about the key
 
 
-class Logins:
+class SshLogins:
     """The logins at one listener. Thread-safe."""
 
-    def __init__(self, key: signing.Key, inside: Inside, keys: Keys) -> None:
+    def __init__(self, key: signing.Key, inside: WorkloadAccess, keys: CustomerKeys) -> None:
         self._key = key
         self._inside = inside
         self._keys = keys
         self._logins: dict[int, _Login] = {}
-        self._work: dict[Work, tuple[int, int, str]] = {}  # with its login, its customer, and its name in `LIMITS`
+        self._work: dict[
+            ToolSession, tuple[int, int, str]
+        ] = {}  # with its login, its customer, and its name in `LIMITS`
         self._numbers = itertools.count(1)
         self._lock = threading.Lock()
 
-    def answer(self, question: messages.Question) -> tuple[Answer, list[int]]:
+    def answer(self, question: messages.Question) -> tuple[AgentReply, list[int]]:
         """Answer at once. The caller closes the descriptors."""
         try:
             match question:
                 case messages.Sign(digest):
-                    return Answer(signature=self._sign(digest)), []
+                    return AgentReply(signature=self._sign(digest)), []
                 case messages.LookUp(user):
-                    return Answer(), [self._look_up(user)]
+                    return AgentReply(), [self._look_up(user)]
                 case messages.LogIn():
-                    return Answer(self._log_in(question)), []
+                    return AgentReply(self._log_in(question)), []
                 case messages.LogOut(number):
                     self._end(number)
-                    return Answer(), []
+                    return AgentReply(), []
                 case messages.Run(number, request, terminal):
-                    make = partial(Work, has_streams=True, terminal=terminal)
-                    return Answer(), self._start(number, "tools", make, partial(Tools.run, text=request))
+                    make = partial(ToolSession, has_streams=True, terminal=terminal)
+                    return AgentReply(), self._start(number, "tools", make, partial(WorkloadTools.run, text=request))
                 case messages.Connect(number, host, port):
-                    make = partial(Work, has_streams=False)
-                    do = partial(Tools.connect, host=host, port=port)
-                    return Answer(), self._start(number, "forwarded connections", make, do)
+                    make = partial(ToolSession, has_streams=False)
+                    do = partial(WorkloadTools.connect, host=host, port=port)
+                    return AgentReply(), self._start(number, "forwarded connections", make, do)
         except (WorkloadManagerError, OSError, RuntimeError) as error:
             return _failure(error), []
 
@@ -110,7 +114,7 @@ class Logins:
         is_request = proof.data.startswith(b"\0\0\0\x20") and proof.data.startswith(request, 36)  # after the session id
         if not (owner and is_request and rules.verifies(bytes.fromhex(owner[1]), proof.data, proof.signature)):
             raise PermissionDenied("this is not the customer")
-        login = _Login(Tools(self._inside, self._keys, proof.user, owner[0]), owner[1])
+        login = _Login(WorkloadTools(self._inside, self._keys, proof.user, owner[0]), owner[1])
         if reason := self._reason_to_revoke(login):
             raise PermissionDenied(reason)
         with self._lock:
@@ -134,7 +138,9 @@ class Logins:
                 if login == number:
                     work.end()
 
-    def _start(self, number: int, name: str, make: Callable[[], Work], do: Callable[[Tools, Work], None]) -> list[int]:
+    def _start(
+        self, number: int, name: str, make: Callable[[], ToolSession], do: Callable[[WorkloadTools, ToolSession], None]
+    ) -> list[int]:
         with self._lock:
             if (login := self._logins.get(number)) is None or self._reason_to_revoke(login):
                 raise PermissionDenied("the login has ended")
@@ -153,7 +159,7 @@ class Logins:
             self._work[work] = number, tid, name
         return work.theirs
 
-    def _do(self, work: Work, do: Callable[[Work], None]) -> None:
+    def _do(self, work: ToolSession, do: Callable[[ToolSession], None]) -> None:
         try:
             do(work)
         except Exception as error:  # noqa: BLE001 - it concerns only this customer, who reads it
@@ -169,6 +175,6 @@ def _check_limit(name: str, present: int) -> None:
         raise Overloaded(f"you have {LIMITS[name]} {name} on this node, which is the limit; end one, and try again")
 
 
-def _failure(error: Exception) -> Answer:
+def _failure(error: Exception) -> AgentReply:
     known = error if isinstance(error, WorkloadManagerError) else Unavailable(f"the node failed: {in_words(error)}")
-    return Answer(kind=known.kind, message=known.message)
+    return AgentReply(kind=known.kind, message=known.message)

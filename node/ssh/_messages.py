@@ -1,7 +1,8 @@
 """The protocol between the listener and the agent. The agent trusts none of it, and accepts no file descriptors.
 
-The listener sends questions on one socket, and gets an `Answer` at once. Longer work gets its own socket, the *line*:
-the outcome arrives there, and the work ends when either side closes it. The agent sends events on a second socket.
+The listener sends questions on one socket, and gets an `AgentReply` at once. Longer work gets its own socket, the
+*line*: the outcome arrives there, and the work ends when either side closes it. The agent sends events on a second
+socket.
 """
 
 import socket
@@ -19,7 +20,7 @@ Gwid = Annotated[str, msgspec.Meta(pattern=r"\A[0-9]{1,10}-[0-9]{1,10}\Z")]
 
 
 class _Message(msgspec.Struct, frozen=True, tag=True, forbid_unknown_fields=True):
-    pass
+    """A message between the SSH listener and the agent."""
 
 
 class Sign(_Message, frozen=True):
@@ -43,6 +44,8 @@ class LogIn(_Message, frozen=True):
 
 
 class LogOut(_Message, frozen=True):
+    """Says that the customer of an SSH login has left."""
+
     login: int
 
 
@@ -65,8 +68,8 @@ class Connect(_Message, frozen=True):
 Question = Sign | LookUp | LogIn | LogOut | Run | Connect
 
 
-class Answer(_Message, frozen=True):
-    """The answer to a question, or the outcome on a line."""
+class AgentReply(_Message, frozen=True):
+    """The agent's reply to a message of the SSH listener, or the outcome of a tool."""
 
     number: int = 0  # a login, or an exit status
     signature: bytes = b""

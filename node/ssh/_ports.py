@@ -6,7 +6,7 @@ import socket
 import threading
 
 from ...client import ssh_protocol
-from ...host import Check, State
+from ...host import Check, CheckState
 from ..network._firewall import SSH_MARK
 from ..network._namespace import Namespace
 from ..system._process import enter_netns, run
@@ -15,8 +15,8 @@ _BACKLOG = 128
 _ADVICE = "name a free port with node run --ssh-port PORT"
 
 
-class Ports:
-    """Opens the sockets, which needs root. The listener gets copies, and the agent accepts nothing. Thread-safe.
+class SshSockets:
+    """Opens the sockets of the node's SSH server, which needs root. The listener gets copies. Thread-safe.
 
     Attributes:
         port: the machine's port; 0 if SSH is turned off, or that port is taken.
@@ -117,9 +117,9 @@ def check_port(port: int) -> Check:
     """Check that the SSH port is free, or held by a node."""
     reachable = "firewalls have to let customers reach it, unless this node is behind NAT"
     if f"fwmark:{SSH_MARK:#x}" in _holder(port):
-        return Check("ssh", State.ok, f"a node takes SSH at TCP port {port}; {reachable}")
+        return Check("ssh", CheckState.ok, f"a node takes SSH at TCP port {port}; {reachable}")
     try:
         _public_socket(port).close()
     except OSError as error:
-        return Check("ssh", State.warning, _why_not(port, error), _ADVICE)
-    return Check("ssh", State.ok, f"TCP port {port} is free for SSH; {reachable}")
+        return Check("ssh", CheckState.warning, _why_not(port, error), _ADVICE)
+    return Check("ssh", CheckState.ok, f"TCP port {port} is free for SSH; {reachable}")

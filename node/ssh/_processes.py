@@ -7,7 +7,7 @@ from pathlib import Path
 from ...client import ssh_protocol as protocol
 from ..system._proc import find_proc_folder
 from ..tasks._task import Task
-from ._inside import process_of, runs
+from ._workload_access import process_of, runs
 
 _MAX_COMMAND = 512  # bytes
 

@@ -20,10 +20,10 @@ from ...errors import in_words, printable
 from ...models.manager import Manager
 from ..system._process import python_variables
 from . import _messages as messages
-from ._inside import Inside
-from ._keys import Keys
-from ._logins import Logins
-from ._ports import Ports
+from ._keys import CustomerKeys
+from ._logins import SshLogins
+from ._ports import SshSockets
+from ._workload_access import WorkloadAccess
 
 logger = logging.getLogger(__name__)
 
@@ -37,13 +37,15 @@ _MAX_LOG_LINE_LENGTH = 500
 
 
 class SshServer:
-    """Serves SSH at the sockets of `Ports`, from `start` until `close`."""
+    """Serves SSH at the sockets of `SshSockets`, from `start` until `close`."""
 
-    def __init__(self, manager: Manager, key: signing.Key, folder: Path, ports: Ports, inside: Inside) -> None:
+    def __init__(
+        self, manager: Manager, key: signing.Key, folder: Path, ports: SshSockets, inside: WorkloadAccess
+    ) -> None:
         self._key = key
         self._ports = ports
         self._inside = inside
-        self._open_keys = partial(Keys, manager, folder)
+        self._open_keys = partial(CustomerKeys, manager, folder)
         self._closed = threading.Event()
         self._thread = threading.Thread(target=self._serve, name="ssh", daemon=True)
 
@@ -77,7 +79,7 @@ class SshServer:
 
     def _run_listener(self) -> int:
         """Start a listener, serve it until it exits, and return its exit status."""
-        logins = Logins(self._key, self._inside, self._keys)
+        logins = SshLogins(self._key, self._inside, self._keys)
         with ExitStack() as stack:
             questions, their_questions, events, their_events = map(
                 stack.enter_context, (*messages.pair(), *messages.pair())
@@ -97,7 +99,7 @@ class SshServer:
                 self._send_events(events, logins, answering)
         return listener.returncode
 
-    def _send_events(self, events: socket.socket, logins: Logins, answering: threading.Thread) -> None:
+    def _send_events(self, events: socket.socket, logins: SshLogins, answering: threading.Thread) -> None:
         """Tell the listener where to listen, and which logins have ended."""
         events.settimeout(_SEND_TIMEOUT)
         sent = dict[str, socket.socket]()
@@ -124,7 +126,7 @@ def _spawn(key: signing.Key, *descriptors: int) -> subprocess.Popen[bytes]:
     )
 
 
-def _answer(questions: socket.socket, logins: Logins) -> None:
+def _answer(questions: socket.socket, logins: SshLogins) -> None:
     """Answer the listener, until it ends."""
     with suppress(OSError):
         while True:
@@ -133,7 +135,7 @@ def _answer(questions: socket.socket, logins: Logins) -> None:
                     return
                 answer, descriptors = logins.answer(question)
             except msgspec.DecodeError, UnicodeError:  # it passes on untrusted input, such as user names
-                answer = messages.Answer(kind="input", message="the node does not take this request")
+                answer = messages.AgentReply(kind="input", message="the node does not take this request")
                 descriptors = []
             try:
                 messages.send(questions, answer, descriptors)

@@ -11,15 +11,18 @@ from ...errors import InputError, NotFound, Unavailable
 from ...rules.reservation._files import MAX_INDEX_BYTES
 from ..containers._arguments import normal_path
 from ..containers._volume_populate import lock_volume
-from ..files.syncing._merge import Filling
+from ..files.syncing._merge import VolumeMerge
 from ..system._workload import LocalWorkload
-from ._work import Work
+from ._tool_session import ToolSession
 
 _TIMEOUT = 60.0  # seconds for the next bytes of the input
 
 
 def serve_survey(
-    work: Work, workload: LocalWorkload, volumes: Mapping[str, Path], request: protocol.Survey | protocol.FindClashes
+    work: ToolSession,
+    workload: LocalWorkload,
+    volumes: Mapping[str, Path],
+    request: protocol.Survey | protocol.FindClashes,
 ) -> bytes:
     """Return the answer of one of the two tools. ``volumes`` are those of the container, by mount point."""
     target = os.fsdecode(request.path)
@@ -30,13 +33,13 @@ def serve_survey(
         raise NotFound(f"{workload.gwid} has no volume there")
     digests = _read_digests(work) if isinstance(request, protocol.FindClashes) else None
     with lock_volume(volume):
-        filling = Filling(volume, workload.options.name or workload.gwid, "", workload.uid_base)
+        filling = VolumeMerge(volume, workload.options.name or workload.gwid, "", workload.uid_base)
         if digests is None:
             return msgspec.json.encode(protocol.SurveyReport(filling.list_sent(), filling.has_own_files("")))
         return msgspec.json.encode(filling.list_clashes(digests))
 
 
-def _read_digests(work: Work) -> dict[str, str]:
+def _read_digests(work: ToolSession) -> dict[str, str]:
     text = bytearray()
     while len(text) <= MAX_INDEX_BYTES and (chunk := work.read(_TIMEOUT)):
         text += chunk

@@ -14,11 +14,11 @@ from ...client import ssh_protocol as protocol
 from ...errors import Conflict, InputError, PermissionDenied, Unavailable
 from ...rules.hosting._uploads import CODE_VOLUME, KEPT_VERSIONS, ImageManifest
 from ...rules.reservation._files import MAX_INDEX_BYTES, digest_index
-from ..backups._app import App
+from ..backups._app import NodeApp
 from ..uploads._store import Read, read_chunks
 from ..uploads._volume import CodeVolume
-from ._inside import POLL_INTERVAL
-from ._work import Work
+from ._tool_session import ToolSession
+from ._workload_access import POLL_INTERVAL
 
 _REVISION_TIMEOUT = 1800.0  # seconds for a busy node to take a revision, and to mount or grow its volume
 _TIMEOUT = 60.0  # seconds for the next bytes of an upload
@@ -27,7 +27,7 @@ _MAX_WINDOW = 8 * 2**20  # bytes
 _DAMAGED = "the upload is damaged: it cannot be decompressed"
 
 
-def serve_upload(work: Work, app: App, request: protocol.UploadRequest) -> None:
+def serve_upload(work: ToolSession, app: NodeApp, request: protocol.UploadRequest) -> None:
     """Run one of the tools for the code volume of an app."""
     digest = request.manifest.digest if isinstance(request, protocol.Offer | protocol.Upload) else request.digest
     code = _await_volume(work, app, digest, request.revision)
@@ -50,14 +50,14 @@ def serve_upload(work: Work, app: App, request: protocol.UploadRequest) -> None:
                 _admit_image(app, code, request.manifest)
                 work.write(msgspec.json.encode(code.store.list_missing(request.manifest)))
             case protocol.Upload():
-                _receive_image(code, request, _Progress(work, _Inflating(stream).read).read)
+                _receive_image(code, request, _Progress(work, _ZlibReader(stream).read).read)
             case protocol.OfferFolder():
                 work.write(_admit_folder(app, code, request, _unpack_zstd(stream)))
             case protocol.UploadFolder():
                 code.folders.receive(digest, _Progress(work, _unpack_zstd(stream)).read)
 
 
-def _admit_image(app: App, code: CodeVolume, manifest: ImageManifest) -> None:
+def _admit_image(app: NodeApp, code: CodeVolume, manifest: ImageManifest) -> None:
     in_use = _list_used(app)
     admit = partial(code.store.admit, manifest, in_use, KEPT_VERSIONS * len(app.revision.uploads))
     try:
@@ -75,7 +75,7 @@ def _receive_image(code: CodeVolume, request: protocol.Upload, read: Read) -> No
         code.store.receive(digest, sizes[digest], read)
 
 
-def _admit_folder(app: App, code: CodeVolume, request: protocol.OfferFolder, read: Read) -> bytes:
+def _admit_folder(app: NodeApp, code: CodeVolume, request: protocol.OfferFolder, read: Read) -> bytes:
     """Return the answer to the offer of a folder."""
     text = b"".join(read_chunks(read, MAX_INDEX_BYTES))
     if digest_index(text) != request.digest:
@@ -90,14 +90,14 @@ def _admit_folder(app: App, code: CodeVolume, request: protocol.OfferFolder, rea
     return b"".join(b"1" if is_missing else b"0" for is_missing in missing)
 
 
-def _list_used(app: App) -> set[str]:
+def _list_used(app: NodeApp) -> set[str]:
     """Return the digests of the uploads that an app is to get, that it runs with, or that it can fall back to."""
     records = [record for task in app.list_users() for record in task.workload.records().values()]
     folders = (digest for record in records for digest in record.uploads)
     return {*app.revision.uploads, *app.build_manifest().images.values(), *folders}
 
 
-def _await_volume(work: Work, app: App, digest: str, number: int) -> CodeVolume:
+def _await_volume(work: ToolSession, app: NodeApp, digest: str, number: int) -> CodeVolume:
     """Return the code volume once the node has the revision of an upload. The customer can be quicker than a poll."""
     deadline = time.monotonic() + _REVISION_TIMEOUT
     while time.monotonic() < deadline:
@@ -110,7 +110,7 @@ def _await_volume(work: Work, app: App, digest: str, number: int) -> CodeVolume:
 
 
 @contextmanager
-def _taking_turn(work: Work, app: App, code: CodeVolume) -> Iterator[None]:
+def _taking_turn(work: ToolSession, app: NodeApp, code: CodeVolume) -> Iterator[None]:
     """Wait for other uploads of an app. Afterwards, tell its containers and the server what the volume has."""
     while not code.uploading.acquire(blocking=False):
         work.wait(POLL_INTERVAL)
@@ -126,7 +126,7 @@ def _taking_turn(work: Work, app: App, code: CodeVolume) -> Iterator[None]:
 class _Input:
     """The input of a tool. ``_check`` raises to end it."""
 
-    _work: Work
+    _work: ToolSession
     _check: Callable[[], None]
 
     def read(self, _limit: int = 0) -> bytes:
@@ -139,7 +139,7 @@ class _Input:
         raise Unavailable(f"the node has received nothing for {_TIMEOUT:.0f} s")
 
 
-class _Inflating:
+class _ZlibReader:
     """Decompresses a zlib stream."""
 
     def __init__(self, stream: _Input) -> None:
@@ -173,7 +173,7 @@ def _unpack_zstd(stream: _Input) -> Read:
 class _Progress:
     """Now and then, writes how many bytes were read."""
 
-    def __init__(self, work: Work, read: Read) -> None:
+    def __init__(self, work: ToolSession, read: Read) -> None:
         self._work = work
         self._read = read
         self._received = 0

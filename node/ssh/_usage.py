@@ -10,7 +10,7 @@ from ..system._cgroup import container_memory, find_cgroups, read_counter
 from ..system._disks import is_pooled, measure_disk
 from ..system._proc import find_proc_folder
 from ..tasks._task import Task
-from ._inside import runs
+from ._workload_access import runs
 
 _SAMPLE_TIME = 0.5  # seconds over which the use of the cores is measured
 
@@ -33,12 +33,12 @@ def usage_of(task: Task, volumes: Mapping[str, Path], wait: Callable[[float], ob
     for mountpoint, disk in disks.items():
         if disk.is_mount():
             fill = measure_disk(disk)
-            sizes[mountpoint] = protocol.Amount(fill.used_bytes, fill.max_bytes, shared=is_pooled(disk))
-            files[mountpoint] = protocol.Amount(fill.used_files, fill.max_files, shared=is_pooled(disk))
+            sizes[mountpoint] = protocol.UsageAmount(fill.used_bytes, fill.max_bytes, shared=is_pooled(disk))
+            files[mountpoint] = protocol.UsageAmount(fill.used_files, fill.max_files, shared=is_pooled(disk))
     return protocol.UsageReport(
         is_running,
-        protocol.Amount(round(cores, 3), limits.cpu or os.cpu_count() or 1, shared=not limits.cpu),
-        protocol.Amount(memory, limits.memory * 2**20 or container_memory(), shared=not limits.memory),
+        protocol.UsageAmount(round(cores, 3), limits.cpu or os.cpu_count() or 1, shared=not limits.cpu),
+        protocol.UsageAmount(memory, limits.memory * 2**20 or container_memory(), shared=not limits.memory),
         sizes,
         files,
     )

@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 from weakref import WeakValueDictionary
 
-from ._loop_disks import Fill, measure_fill, mount_file, remove_folder, unmount_below
+from ._loop_disks import DiskUsage, measure_fill, mount_file, remove_folder, unmount_below
 from ._pool import Pool
 
 _locks = WeakValueDictionary[Path, threading.RLock]()
@@ -56,7 +56,7 @@ def bypass_mount(disk: Path) -> Path:
     return find_pool(disk.parent).mountpoint / disk.parent.name if is_pooled(disk) else disk
 
 
-def measure_disk(disk: Path) -> Fill:
+def measure_disk(disk: Path) -> DiskUsage:
     """Return how full a mounted disk is. For a folder, this walks all its files, and the limits are the pool's."""
     fill = measure_fill(disk)
     if not is_pooled(disk):

@@ -14,10 +14,10 @@ from msgspec.structs import replace
 
 from ...common.private_files import replace_private_file
 from ...errors import in_words
-from ...rules.reservation._runs import KILLED, MAX_EXITS, Exit, Runs
+from ...rules.reservation._runs import KILLED, MAX_EXITS, Exit, RunHistory
 from ._podman import ContainerState
 from ._process import BOOT_ID, spawn
-from ._workload import LocalWorkload, Record
+from ._workload import LocalWorkload, VersionRecord
 
 logger = logging.getLogger(__name__)
 
@@ -28,12 +28,12 @@ Explain = Callable[[str], str]
 """Returns why a program has ended, with a further clause and its last logs."""
 
 
-def load_runs(workload: LocalWorkload) -> Runs:
+def load_runs(workload: LocalWorkload) -> RunHistory:
     """Return the record of a container. A missing or damaged one begins anew."""
     try:
-        return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=Runs)
+        return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=RunHistory)
     except OSError, ValueError:
-        return Runs()
+        return RunHistory()
 
 
 def record_start(workload: LocalWorkload, state: ContainerState) -> None:
@@ -42,7 +42,7 @@ def record_start(workload: LocalWorkload, state: ContainerState) -> None:
     if runs.started:
         return
     restarts = runs.restarts + 1 if runs.has_exited else runs.restarts
-    _save(workload, Runs(state.started or int(time.time()), restarts, runs.exits, kills=runs.kills))
+    _save(workload, RunHistory(state.started or int(time.time()), restarts, runs.exits, kills=runs.kills))
 
 
 def record_stop(workload: LocalWorkload) -> None:
@@ -86,7 +86,7 @@ def record_kills(workload: LocalWorkload, total: int, now: int) -> None:
 
 
 def judge_end(
-    workload: LocalWorkload, record: Record, state: ContainerState, explain: Explain, *, is_public: bool
+    workload: LocalWorkload, record: VersionRecord, state: ContainerState, explain: Explain, *, is_public: bool
 ) -> None:
     """Record whether a program is done, or has failed for good. Idempotent."""
     options = workload.options
@@ -135,7 +135,7 @@ def forget_end(workload: LocalWorkload) -> None:
         workload.save_record(record)
 
 
-def _save(workload: LocalWorkload, runs: Runs) -> None:
+def _save(workload: LocalWorkload, runs: RunHistory) -> None:
     try:
         replace_private_file(workload.folder / _FILE, msgspec.json.encode(runs))
     except OSError as error:  # a full disk must not keep a container from starting or stopping

@@ -17,7 +17,7 @@ _Render = Callable[[Iterable[bytes]], bytes]
 FOLLOW_INTERVAL = 0.3  # seconds between polls for new lines
 
 
-class Logs:
+class ContainerLogs:
     """The logs of containers, in a folder for each network, so that customers find only their own."""
 
     def __init__(self, folder: Path) -> None:

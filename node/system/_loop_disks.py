@@ -138,7 +138,7 @@ def mount_after_check(file: Path, disk: Path) -> None:
         (disk / "lost+found").rmdir()
 
 
-class Fill(NamedTuple):
+class DiskUsage(NamedTuple):
     """How much a mounted file system holds, and how much it can."""
 
     used_bytes: int
@@ -151,11 +151,11 @@ class Fill(NamedTuple):
         return math.ceil(max(self.used_bytes, self.used_files * _BYTES_PER_INODE) * _HEADROOM / GIB)
 
 
-def measure_fill(mountpoint: Path) -> Fill:
+def measure_fill(mountpoint: Path) -> DiskUsage:
     """Return how full a file system is. Folders and symlinks count as files."""
     status = os.statvfs(mountpoint)
     used_blocks = status.f_blocks - status.f_bfree
-    return Fill(
+    return DiskUsage(
         used_bytes=used_blocks * status.f_frsize,
         max_bytes=(used_blocks + status.f_bavail) * status.f_frsize,
         used_files=status.f_files - status.f_ffree,

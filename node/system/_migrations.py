@@ -12,7 +12,7 @@ from ...client.status._updates import select_versions
 from ...common.private_files import replace_private_file
 from ...errors import in_words
 from ._process import short_hash
-from ._workload import LocalWorkload, Record
+from ._workload import LocalWorkload, VersionRecord
 
 logger = logging.getLogger(__name__)
 
@@ -29,7 +29,7 @@ class Migrations(msgspec.Struct, frozen=True, omit_defaults=True):
 
 def identify_program(workload: LocalWorkload) -> str:
     """Return a value that differs between two versions of a container if the later one is an update."""
-    image = (workload.load_record() or Record()).image
+    image = (workload.load_record() or VersionRecord()).image
     versions = select_versions(workload.spec)
     return short_hash(image.id if image else "", *sorted(versions.items()))
 

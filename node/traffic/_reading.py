@@ -28,7 +28,7 @@ GROUP BY service, address, protocol, port ORDER BY sum(d.sent) DESC
 
 
 @dataclass(frozen=True, slots=True)
-class Destination:
+class TrafficDestination:
     """What one service has sent to one port on the internet."""
 
     service: str  # its name or its id; for a peer of the tunnel, its address in the network
@@ -50,7 +50,7 @@ class AppTraffic:
     customer_tid: int
     customer: str  # her name, as the server has told it to the node
     is_complete: bool  # false if it had more destinations than the node keeps
-    destinations: list[Destination]  # the one that got the most bytes first
+    destinations: list[TrafficDestination]  # the one that got the most bytes first
     sent: int  # bytes to the internet
     received: int
     tunnel_sent: int  # bytes to other nodes, and to the customer's devices
@@ -84,9 +84,9 @@ def read_traffic(folder: Path | str, to: str = "", *, now: int | None = None) ->
     return apps
 
 
-def _select(rows: sqlite3.Cursor, wanted: IPv4Network | IPv6Network | None) -> list[Destination]:
+def _select(rows: sqlite3.Cursor, wanted: IPv4Network | IPv6Network | None) -> list[TrafficDestination]:
     return [
-        Destination(service, address, _PROTOCOLS.get(protocol, str(protocol)), *numbers)
+        TrafficDestination(service, address, _PROTOCOLS.get(protocol, str(protocol)), *numbers)
         for service, address, protocol, *numbers in rows
         if wanted is None or ip_address(address) in wanted
     ]

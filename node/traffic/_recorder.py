@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 from ...errors import Unavailable, in_words
 from ..backups._app import origin_of
-from ..backups._apps import Apps
+from ..backups._apps import NodeApps
 from ..network._destinations import MAX_FLOWS, Flow, delete_flows, list_flows
-from ..network._namespace import Counters, Namespace
+from ..network._namespace import Namespace, TrafficCounters
 from ..network._networks import NetworkManager
 from ..system._process import BOOT_ID
 from ..system._workload import LocalWorkload
@@ -24,21 +24,26 @@ from . import _store as store
 logger = logging.getLogger(__name__)
 
 
-class _Reading(NamedTuple):
+class _CounterReading(NamedTuple):
+    """The counters of a network's traffic at one moment."""
+
     netns: Namespace
-    counters: Counters
+    counters: TrafficCounters
     flows: list[Flow]
 
 
-class Recorder:
-    """Thread-safe. Failures are only logged: the kernel keeps what was not saved for the next attempt."""
+class TrafficRecorder:
+    """Records what apps send, and where to.
 
-    def __init__(self, folder: Path, networks: NetworkManager, apps: Apps) -> None:
+    Thread-safe. Failures are only logged: the kernel keeps what was not saved for the next attempt.
+    """
+
+    def __init__(self, folder: Path, networks: NetworkManager, apps: NodeApps) -> None:
         self._folder = folder
         self._networks = networks
         self._apps = apps
         self._boot_id = BOOT_ID.read_text("ascii")
-        self._saved: dict[str, Counters] = {}  # by the name of their namespace
+        self._saved: dict[str, TrafficCounters] = {}  # by the name of their namespace
         self._lock = threading.Lock()
 
     def run(self, closed: threading.Event, interval: float) -> None:
@@ -84,21 +89,21 @@ class Recorder:
                 except (RuntimeError, OSError) as error:
                     _warn(netns, error)
 
-    def _read(self, netns: Namespace) -> _Reading | None:
+    def _read(self, netns: Namespace) -> _CounterReading | None:
         """Return the traffic of a network; None if it has had none since the last time, or is gone."""
-        saved = self._saved.get(netns.name, Counters())
+        saved = self._saved.get(netns.name, TrafficCounters())
         counters = netns.read_counters()
-        if counters in (saved, Counters()):
+        if counters in (saved, TrafficCounters()):
             return None
         if counters.sent == saved.sent:
-            return _Reading(netns, counters, [])
+            return _CounterReading(netns, counters, [])
         try:
-            return _Reading(netns, counters, list_flows(netns.path))
+            return _CounterReading(netns, counters, list_flows(netns.path))
         except (RuntimeError, OSError, ValueError) as error:
             _warn(netns, error)
             return None
 
-    def _write(self, database: sqlite3.Connection, reading: _Reading, now: int) -> None:
+    def _write(self, database: sqlite3.Connection, reading: _CounterReading, now: int) -> None:
         netns, counters, flows = reading
         own_day = self._ensure_day(database, netns.owner, now)
         store.add_bytes(database, own_day, store.advance_counters(database, netns.name, self._boot_id, counters))

@@ -13,8 +13,8 @@ from ...common.words import DAY
 from ...errors import Unavailable
 from ...rules.hosting._traffic import TRAFFIC_DAYS
 from ..network._destinations import Flow
-from ..network._namespace import Counters
-from ..trust._store import Origin
+from ..network._namespace import TrafficCounters
+from ..trust._store import ReservationIdentity
 
 TRAFFIC_FILE = "traffic"
 RETENTION = TRAFFIC_DAYS * DAY
@@ -52,14 +52,14 @@ def open_traffic(folder: Path) -> Iterator[sqlite3.Connection]:
         raise Unavailable(f"the traffic in {path} cannot be used: {error}") from error
 
 
-def ensure_day(database: sqlite3.Connection, origin: Origin, name: str, now: int) -> int:
+def ensure_day(database: sqlite3.Connection, origin: ReservationIdentity, name: str, now: int) -> int:
     """Return the id of an app's row for today."""
     statement = """INSERT INTO app_day (reservation_id, tid, created, day, name, last) VALUES (?, ?, ?, ?, ?, ?)
         ON CONFLICT DO UPDATE SET last = max(last, excluded.last) RETURNING id"""
     return int(database.execute(statement, (*origin, now // DAY, name, now)).fetchone()[0])
 
 
-def add_bytes(database: sqlite3.Connection, day_id: int, added: Counters) -> None:
+def add_bytes(database: sqlite3.Connection, day_id: int, added: TrafficCounters) -> None:
     statement = """UPDATE app_day SET sent = sent + ?, received = received + ?, tunnel_sent = tunnel_sent + ?,
         tunnel_received = tunnel_received + ? WHERE id = ?"""
     database.execute(statement, (*added, day_id))
@@ -83,13 +83,15 @@ def mark_incomplete(database: sqlite3.Connection, day_id: int) -> None:
     database.execute("UPDATE app_day SET is_complete = 0 WHERE id = ?", (day_id,))
 
 
-def advance_counters(database: sqlite3.Connection, network: str, boot_id: str, counters: Counters) -> Counters:
+def advance_counters(
+    database: sqlite3.Connection, network: str, boot_id: str, counters: TrafficCounters
+) -> TrafficCounters:
     """Store the counters of a network, and return by how much they have grown."""
     statement = "SELECT sent, received, tunnel_sent, tunnel_received FROM counters WHERE network = ? AND boot_id = ?"
-    earlier = database.execute(statement, (network, boot_id)).fetchone() or Counters()
+    earlier = database.execute(statement, (network, boot_id)).fetchone() or TrafficCounters()
     database.execute("REPLACE INTO counters VALUES (?, ?, ?, ?, ?, ?)", (network, boot_id, *counters))
     # A counter that has fallen is that of a new interface.
-    return Counters(*(new - old if new >= old else new for old, new in zip(earlier, counters, strict=True)))
+    return TrafficCounters(*(new - old if new >= old else new for old, new in zip(earlier, counters, strict=True)))
 
 
 def forget_counters(database: sqlite3.Connection, network: str) -> None:

@@ -10,22 +10,24 @@ import time
 from ...errors import in_words
 from ...rules import MAX_GRACE_PERIOD
 from ..backups._app import origin_of
-from ..network._firewall import Closure, Firewall
+from ..network._firewall import Firewall, SuspendedNetwork
 from ..network._namespace import Namespace
 from ..network._networks import NetworkManager
 from ..system._workload import LocalWorkload
-from ..trust._store import Origin
+from ..trust._store import ReservationIdentity
 
 logger = logging.getLogger(__name__)
 
 
 class Suspensions:
-    """Use it only from the agent's thread."""
+    """Closes the networks of suspended apps. Use it only from the agent's thread."""
 
     def __init__(self, networks: NetworkManager, firewall: Firewall) -> None:
         self._networks = networks
         self._firewall = firewall
-        self._suspended: dict[tuple[Origin, str], float] = {}  # since when, by the kind of workload that says so
+        self._suspended: dict[
+            tuple[ReservationIdentity, str], float
+        ] = {}  # since when, by the kind of workload that says so
 
     def note(self, workload: LocalWorkload) -> None:
         """Take the word of a workload for its whole app, before its task starts."""
@@ -50,10 +52,12 @@ class Suspensions:
                 logger.warning("the firewall could not be updated: %s", in_words(error))
 
 
-def _plan_closure(netns: Namespace, suspended: set[Origin], overdue: set[Origin]) -> Closure:
+def _plan_closure(
+    netns: Namespace, suspended: set[ReservationIdentity], overdue: set[ReservationIdentity]
+) -> SuspendedNetwork:
     """Return what to close in a network. Backups go on, and so do other apps that share it."""
     if not suspended:
-        return Closure()
+        return SuspendedNetwork()
     members = netns.members.copy()
     addresses = [address for address, each in members.items() if origin_of(each) in overdue and not each.options.backup]
-    return Closure(tuple(sorted(addresses)), transit=origin_of(netns.owner) in suspended)
+    return SuspendedNetwork(tuple(sorted(addresses)), transit=origin_of(netns.owner) in suspended)

@@ -37,7 +37,7 @@ CREATE TABLE IF NOT EXISTS version_text (signature TEXT PRIMARY KEY, number INTE
 _TEXT = "SELECT number, signature, digest, issued, since, json FROM reservation"
 
 
-class Origin(NamedTuple):
+class ReservationIdentity(NamedTuple):
     """Identifies a reservation. The id alone does not, because an outdated store can reuse ids."""
 
     reservation_id: int
@@ -45,7 +45,7 @@ class Origin(NamedTuple):
     created: int
 
 
-class Text(NamedTuple):
+class SignedText(NamedTuple):
     """A signed text of a reservation."""
 
     number: int
@@ -56,7 +56,7 @@ class Text(NamedTuple):
     json: str = ""  # empty once the node has no workload of it
 
 
-class Customer(NamedTuple):
+class PinnedKey(NamedTuple):
     """The key that a node has pinned for a customer."""
 
     tid: int
@@ -67,7 +67,7 @@ class Customer(NamedTuple):
 
 
 class TrustStore:
-    """The database. Use its methods inside `transaction`, from one thread at a time."""
+    """The node's database of pinned keys and signed texts. Use it inside `transaction`, from one thread at a time."""
 
     def __init__(self, folder: Path) -> None:
         self._path = folder / TRUST_FILE
@@ -92,11 +92,11 @@ class TrustStore:
     def is_new(self) -> bool:
         return self._row("SELECT 1 FROM reservation") is None
 
-    def customer(self, tid: int) -> Customer:
-        return Customer(*self._row("SELECT * FROM customer WHERE tid = ?", tid) or (tid,))
+    def customer(self, tid: int) -> PinnedKey:
+        return PinnedKey(*self._row("SELECT * FROM customer WHERE tid = ?", tid) or (tid,))
 
-    def customers(self) -> list[Customer]:
-        return [Customer(*row) for row in self._database.execute("SELECT * FROM customer ORDER BY tid")]
+    def customers(self) -> list[PinnedKey]:
+        return [PinnedKey(*row) for row in self._database.execute("SELECT * FROM customer ORDER BY tid")]
 
     def pin(self, tid: int, key: str, counter: int = 0) -> None:
         statement = "INSERT INTO customer (tid, key, counter) VALUES (?1, ?2, ?3) ON CONFLICT (tid) DO UPDATE"
@@ -107,51 +107,51 @@ class TrustStore:
         statement = "INSERT INTO customer (tid, name, offered) VALUES (?1, ?2, ?3) ON CONFLICT (tid) DO UPDATE"
         self._database.execute(f"{statement} SET name = ?2, offered = ?3", (tid, name, key))
 
-    def text(self, origin: Origin) -> Text | None:
+    def text(self, origin: ReservationIdentity) -> SignedText | None:
         row = self._row(f"{_TEXT} WHERE id = ? AND tid = ? AND created = ?", *origin)
-        return None if row is None else Text(*row)
+        return None if row is None else SignedText(*row)
 
-    def last_text_with_id(self, origin: Origin) -> Text | None:
+    def last_text_with_id(self, origin: ReservationIdentity) -> SignedText | None:
         """Return the latest text of the same customer under the same id, whenever that reservation was registered."""
         row = self._row(f"{_TEXT} WHERE id = ? AND tid = ? ORDER BY issued DESC, number DESC", *origin[:2])
-        return None if row is None else Text(*row)
+        return None if row is None else SignedText(*row)
 
     def unverified(self, tid: int) -> list[tuple[int, str]]:
         """Return the id and the signature of each reservation of a customer that ran without being verified."""
         statement = "SELECT id, signature FROM reservation WHERE tid = ? AND digest = '' AND signature <> ''"
         return self._database.execute(f"{statement} ORDER BY rowid", (tid,)).fetchall()
 
-    def keep_text(self, origin: Origin, text: Text) -> None:
+    def keep_text(self, origin: ReservationIdentity, text: SignedText) -> None:
         self._database.execute("REPLACE INTO reservation VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", (*origin, *text))
         self._database.execute("INSERT OR IGNORE INTO signature VALUES (?, ?, ?, ?)", (text.signature, *origin))
 
-    def first_json(self, origin: Origin) -> str:
+    def first_json(self, origin: ReservationIdentity) -> str:
         """Return the text with which a changed reservation was registered; empty if it was not kept."""
         row = self._row("SELECT json FROM first_text WHERE id = ? AND tid = ? AND created = ?", *origin)
         return "" if row is None else str(row[0])
 
-    def keep_first_json(self, origin: Origin, json: str) -> None:
+    def keep_first_json(self, origin: ReservationIdentity, json: str) -> None:
         self._database.execute("REPLACE INTO first_text VALUES (?, ?, ?, ?)", (*origin, json))
 
-    def origin_of_signature(self, signature: str) -> Origin | None:
+    def origin_of_signature(self, signature: str) -> ReservationIdentity | None:
         row = self._row("SELECT id, tid, created FROM signature WHERE signature = ?", signature)
-        return None if row is None else Origin(*row)
+        return None if row is None else ReservationIdentity(*row)
 
-    def origin_of_workload(self, gwid: str) -> Origin | None:
+    def origin_of_workload(self, gwid: str) -> ReservationIdentity | None:
         row = self._row("SELECT id, tid, created FROM workload WHERE gwid = ?", gwid)
-        return None if row is None else Origin(*row)
+        return None if row is None else ReservationIdentity(*row)
 
-    def keep_workload(self, gwid: str, origin: Origin) -> None:
+    def keep_workload(self, gwid: str, origin: ReservationIdentity) -> None:
         if self.origin_of_workload(gwid) != origin:
             self._database.execute("REPLACE INTO workload VALUES (?, ?, ?, ?)", (gwid, *origin))
 
-    def text_of_version(self, gwid: str, since: int) -> Text | None:
+    def text_of_version(self, gwid: str, since: int) -> SignedText | None:
         """Return the latest text that has a version of a container."""
         statement = "SELECT number, signature, json FROM version JOIN version_text USING (signature)"
         row = self._row(f"{statement} WHERE gwid = ? AND since = ?", gwid, since)
-        return None if row is None else Text(row[0], row[1], json=row[2])
+        return None if row is None else SignedText(row[0], row[1], json=row[2])
 
-    def keep_version(self, gwid: str, since: int, text: Text) -> None:
+    def keep_version(self, gwid: str, since: int, text: SignedText) -> None:
         row = (gwid, since, text.signature)
         if self._row("SELECT 1 FROM version WHERE gwid = ? AND since = ? AND signature = ?", *row):
             return

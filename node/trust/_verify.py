@@ -20,10 +20,10 @@ from ...errors import InputError, NotFound, PermissionDenied, Unavailable
 from ...models.documents import Data, Reservation
 from ...models.manager import Manager
 from ...models.replies import ReservationKeys, Revision
-from ...rules import Case, with_fields
+from ...rules import ReservationState, with_fields
 from ...rules.reservation._signatures import verify_text
 from ...schema import Registry, Schema
-from ._store import TRUST_FILE, Customer, Origin, Text, TrustStore
+from ._store import TRUST_FILE, PinnedKey, ReservationIdentity, SignedText, TrustStore
 
 logger = logging.getLogger(__name__)
 
@@ -32,7 +32,7 @@ _KEY = re.compile(r"[0-9a-f]{64}")
 _KEY_CHANGE = re.compile(r"tfgrid\.phonebook/1 (?:update|edit) ([0-9]{1,10}) ([0-9]{1,18})\n(.*)", re.DOTALL)
 
 
-class Trust:
+class SignatureVerifier:
     """Verifies each workload against its customer's signed JSON. Call it from one thread at a time."""
 
     def __init__(self, manager: Manager, node_id: str, folder: Path) -> None:
@@ -77,12 +77,14 @@ class Trust:
                 self._store.forget_versions(signed.workload_id, but={stamp.since, *in_use})
         return signed
 
-    def find_version_text(self, gwid: str, since: int) -> Text | None:
+    def find_version_text(self, gwid: str, since: int) -> SignedText | None:
         """Return the latest verified text that has a version of a container, if the node has kept it."""
         with self._store.transaction():
             return self._store.text_of_version(gwid, since)
 
-    def find_text(self, gwid: str, user: str, created: int) -> tuple[Origin, Text, Case] | None:
+    def find_text(
+        self, gwid: str, user: str, created: int
+    ) -> tuple[ReservationIdentity, SignedText, ReservationState] | None:
         """Return the reservation of a workload with its latest verified text and what that orders, if any."""
         with self._store.transaction(), suppress(PermissionDenied, InputError):
             origin = _origin_of(gwid, user, created)
@@ -91,12 +93,12 @@ class Trust:
                 return origin, text, _case_of(self._manager.registry, origin, text)
         return None
 
-    def get_text(self, origin: Origin) -> Text:
+    def get_text(self, origin: ReservationIdentity) -> SignedText:
         """Return the latest text of a reservation. Its ``json`` is empty if the node has not verified it."""
         with self._store.transaction():
-            return self._store.text(origin) or Text(1, "")
+            return self._store.text(origin) or SignedText(1, "")
 
-    def get_first_json(self, origin: Origin) -> str:
+    def get_first_json(self, origin: ReservationIdentity) -> str:
         """Return the text with which a reservation was registered; empty if the node has not kept it."""
         text = self.get_text(origin)
         if text.number == 1:
@@ -113,7 +115,7 @@ class Trust:
         with self._store.transaction():
             self._store.forget_workload(workload.workload_id)
 
-    def _fetch(self, origin: Origin, number: int) -> Revision:
+    def _fetch(self, origin: ReservationIdentity, number: int) -> Revision:
         """Return the current revision with its signed text."""
         try:
             reply = self._manager.reservation_revisions(reservation_id=origin.reservation_id, current=True)
@@ -123,16 +125,18 @@ class Trust:
             raise Unavailable(f"reservation {origin.reservation_id} has changed since the poll")
         return reply.revisions[0]
 
-    def _note_unverified(self, gwid: str, origin: Origin, signature: str, content: Mapping[str, Any]) -> None:
+    def _note_unverified(
+        self, gwid: str, origin: ReservationIdentity, signature: str, content: Mapping[str, Any]
+    ) -> None:
         if self._store.text(origin) is None:
-            self._store.keep_text(origin, Text(1, signature.lower()))
+            self._store.keep_text(origin, SignedText(1, signature.lower()))
         self._store.keep_workload(gwid, origin)
         self._store.claim_sealed(_sealed_in(content, self._node_id), origin.tid)
 
-    def _accept(self, origin: Origin, revision: Revision, known: Text | None) -> Text:
+    def _accept(self, origin: ReservationIdentity, revision: Revision, known: SignedText | None) -> SignedText:
         """Verify the text that the server offers for a reservation, and store it instead of the ``known`` one."""
         digest = rules.digest_of(revision.json)
-        text = Text(revision.number, revision.signature.lower(), digest, 0, revision.since, revision.json)
+        text = SignedText(revision.number, revision.signature.lower(), digest, 0, revision.since, revision.json)
         if (
             known and (known.number, known.signature, known.digest) == text[:3]
         ):  # valid even if its key was rotated since
@@ -154,7 +158,7 @@ class Trust:
                 self._store.claim_sealed(_sealed_in(workload.content, self._node_id), origin.tid)
         return text
 
-    def _keep_first_json(self, origin: Origin) -> None:
+    def _keep_first_json(self, origin: ReservationIdentity) -> None:
         """Keep the registered text of a reservation, which a restored server needs beside the latest one."""
         first_json = self.get_first_json(origin)
         if not first_json:
@@ -162,7 +166,7 @@ class Trust:
         with self._store.transaction():
             self._store.keep_first_json(origin, first_json)
 
-    def _check_is_new(self, origin: Origin, text: Text, base: str, known: Text | None) -> None:
+    def _check_is_new(self, origin: ReservationIdentity, text: SignedText, base: str, known: SignedText | None) -> None:
         """Refuse a replay: a text of another reservation, or one that is older than the ``known`` one."""
         first_seen = self._store.origin_of_signature(text.signature)
         if first_seen not in (None, origin):
@@ -179,7 +183,7 @@ class Trust:
             reason = f"it has had revision {known.number}, and the server offers a text that is not newer"
             raise _refusal(f"{reason}; sign a new revision, at a computer whose clock is right")
 
-    def _signer(self, origin: Origin, text: Text) -> tuple[str, int]:
+    def _signer(self, origin: ReservationIdentity, text: SignedText) -> tuple[str, int]:
         """Verify a text's signature. Return the key to pin and its rotation counter, or no key if the pin stays."""
         with self._store.transaction():
             customer = self._store.customer(origin.tid)
@@ -211,13 +215,17 @@ class Trust:
             with suppress(NotFound, PermissionDenied):
                 history = self._manager.reservation_keys(reservation_id=reservation_id, first=True)
                 for key in history.keys:
-                    if _is_signed(key, Origin(reservation_id, tid, 0), Text(1, signature, json=history.json)):
+                    if _is_signed(
+                        key, ReservationIdentity(reservation_id, tid, 0), SignedText(1, signature, json=history.json)
+                    ):
                         with self._store.transaction():
                             self._store.pin(tid, key)
                         return key
         return ""
 
-    def _workload_in(self, text: Text, origin: Origin, polled: Workload, stamp: rules.Stamp) -> Workload:
+    def _workload_in(
+        self, text: SignedText, origin: ReservationIdentity, polled: Workload, stamp: rules.WorkloadVersion
+    ) -> Workload:
         """Build a workload from a verified text, as an honest server would."""
         case = _case_of(self._manager.registry, origin, text)
         number = rules.parse_gwid(polled.workload_id).workload_id
@@ -230,7 +238,7 @@ class Trust:
         times = {"duration": polled.duration, "signature": getattr(polled, "signature", "")}
         return with_fields(signed, **times)
 
-    def _check_owners(self, workload: Workload, origin: Origin) -> None:
+    def _check_owners(self, workload: Workload, origin: ReservationIdentity) -> None:
         """Refuse a workload that uses the secrets or the volumes of others."""
         for digest in _sealed_in(workload.content, self._node_id):
             if self._store.owner_of_sealed(digest) != origin.tid:
@@ -248,24 +256,24 @@ def _refusal(reason: str) -> PermissionDenied:
     return PermissionDenied(f"the node refuses it: {reason}")
 
 
-def _origin_of(gwid: str, user: str, created: int) -> Origin:
+def _origin_of(gwid: str, user: str, created: int) -> ReservationIdentity:
     parsed = rules.parse_gwid(gwid)
     if not _TID.fullmatch(user) or rules.format_gwid(*parsed) != gwid:  # other spellings would name other folders
         raise _refusal("the server does not say whose it is")
-    return Origin(parsed.reservation_id, int(user), created)
+    return ReservationIdentity(parsed.reservation_id, int(user), created)
 
 
-def _check_revision(content: Mapping[str, Any]) -> tuple[rules.Stamp, int]:
+def _check_revision(content: Mapping[str, Any]) -> tuple[rules.WorkloadVersion, int]:
     """Return the revision that last changed a workload, and the current one, as the server reports them."""
     given = content.get("revision") or {"number": 1, "since": 0, "current": 1}
     numbers = [given.get(name) for name in ("number", "since", "current")] if isinstance(given, Mapping) else [None]
     if not all(type(each) is int and each >= 0 for each in numbers):
         raise _refusal("the server does not say which revision it is")
     number, since, current = cast("list[int]", numbers)
-    return rules.Stamp(number, since), current
+    return rules.WorkloadVersion(number, since), current
 
 
-def _is_signed(key: str, origin: Origin, text: Text) -> bool:
+def _is_signed(key: str, origin: ReservationIdentity, text: SignedText) -> bool:
     """Return whether a key has signed a text as its customer."""
     if not _KEY.fullmatch(key):
         return False
@@ -273,7 +281,7 @@ def _is_signed(key: str, origin: Origin, text: Text) -> bool:
     return bool(verify_text(raw_key, text.signature, text.json, origin.reservation_id, origin.tid, text.number))
 
 
-def _successors(customer: Customer, history: ReservationKeys) -> Iterator[tuple[str, int]]:
+def _successors(customer: PinnedKey, history: ReservationKeys) -> Iterator[tuple[str, int]]:
     """Yield the pinned key and then its chain of signed rotations, each with its counter."""
     key = customer.key
     counter = customer.counter
@@ -288,13 +296,13 @@ def _successors(customer: Customer, history: ReservationKeys) -> Iterator[tuple[
             yield key, counter
 
 
-def latest_key(customer: Customer, history: ReservationKeys) -> Customer:
+def latest_key(customer: PinnedKey, history: ReservationKeys) -> PinnedKey:
     """Return a customer with the key at the end of the chain of signed rotations."""
     *_, (key, counter) = _successors(customer, history)
     return customer._replace(key=key, counter=counter)
 
 
-def data_in(registry: Registry, text: Text) -> Data:
+def data_in(registry: Registry, text: SignedText) -> Data:
     """Return the reservation data in a verified text."""
     model = registry.get("tfgrid.workloads.reservation.data.1")
     data: Data = model.convert(json.loads(text.json), unknown="ignore", relative_dates=False, parsed=True)
@@ -302,7 +310,7 @@ def data_in(registry: Registry, text: Text) -> Data:
 
 
 @lru_cache(maxsize=1)  # a poll has the workloads of a reservation together
-def _case_of(registry: Registry, origin: Origin, text: Text) -> Case:
+def _case_of(registry: Registry, origin: ReservationIdentity, text: SignedText) -> ReservationState:
     """Build a running reservation from a verified text alone."""
     data = data_in(registry, text)
     reservation: Reservation = registry.get("tfgrid.workloads.reservation.1").convert({"next_action": "deploy"})
@@ -310,7 +318,7 @@ def _case_of(registry: Registry, origin: Origin, text: Text) -> Case:
     reservation = with_fields(reservation, data_reservation=data, **about)
     placements = rules.placements_of(data)
     terms = rules.Terms(sites=rules.sites_of(text.json))
-    return Case(reservation, placements=placements, terms=terms, options=rules.options_of(text.json))
+    return ReservationState(reservation, placements=placements, terms=terms, options=rules.options_of(text.json))
 
 
 def _sealed_in(content: Mapping[str, Any], node_id: str) -> set[str]:
@@ -322,7 +330,7 @@ def _sealed_in(content: Mapping[str, Any], node_id: str) -> set[str]:
     return {hashlib.sha256(str(each).lower().encode()).hexdigest() for each in values if each}
 
 
-def known_customer(folder: Path, customer: str) -> Customer:
+def known_customer(folder: Path, customer: str) -> PinnedKey:
     """Return what the node in a folder knows of a customer, given the threebot id or the name.
 
     Raises:

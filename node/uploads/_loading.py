@@ -8,10 +8,10 @@ from pathlib import Path
 
 from ...rules.hosting._uploads import AWAITS_FILES, AWAITS_UPLOAD, CODE_VOLUME
 from ...rules.reservation._files import FileVersion
-from ..backups._app import App
-from ..backups._apps import Apps
+from ..backups._app import NodeApp
+from ..backups._apps import NodeApps
 from ..files.syncing._sent_files import SentFiles
-from ..system._workload import Record
+from ..system._workload import VersionRecord
 from ..tasks._task import Task, TaskStatus
 from ._store import DamagedBlob
 from ._volume import CodeVolume
@@ -21,10 +21,13 @@ _MOUNT_TIMEOUT = 60.0  # seconds
 
 
 @dataclass(frozen=True, slots=True)
-class Uploads:
-    """Each method runs in the thread of a container's task, and looks only into the code volume of its own app."""
+class UploadLoader:
+    """Waits for the images and folders that a customer uploads, and loads them.
 
-    _apps: Apps
+    Each method runs in the thread of a container's task, and looks only into the code volume of its own app.
+    """
+
+    _apps: NodeApps
 
     def wait_for(self, task: Task, digest: str, message: str = AWAITS_UPLOAD) -> None:
         """Wait until an upload or a restore has brought something. An earlier version runs on, so this has no limit."""
@@ -35,7 +38,7 @@ class Uploads:
         finally:
             del app.awaited_uploads[task]
 
-    def wait_for_folders(self, task: Task, record: Record) -> None:
+    def wait_for_folders(self, task: Task, record: VersionRecord) -> None:
         """Wait for new folders. Those with which a version has run are in their volumes, except after a restore."""
         digests = record.uploads
         earlier = [other.uploads for other in task.workload.records().values() if other.is_prepared] if digests else []
@@ -71,7 +74,7 @@ class Uploads:
             raise RuntimeError(f"its volume {CODE_VOLUME} is not mounted")
         return code
 
-    def _find_app(self, task: Task) -> App:
+    def _find_app(self, task: Task) -> NodeApp:
         app = self._apps.find(task.workload)
         if app is None or not app.revision.code_id:
             raise RuntimeError(f"it needs an upload, but its reservation has no volume {CODE_VOLUME}")
@@ -87,7 +90,7 @@ def _explaining_damage(code: CodeVolume, subject: str) -> Iterator[None]:
         raise RuntimeError(f"{subject} damaged in the volume {CODE_VOLUME}; {_ADVICE}") from error
 
 
-def _has_arrived(app: App, task: Task, digest: str, awaiting: str) -> bool:
+def _has_arrived(app: NodeApp, task: Task, digest: str, awaiting: str) -> bool:
     """Return whether an upload can be loaded. Raise if it should have come with a restore."""
     obstacle = app.obstacle  # first, as a restore lists its images before it ends
     state = app.state

@@ -14,7 +14,7 @@ _PATIENCE = 120.0  # seconds without an upload, after which the customer is told
 
 
 class CodeVolume:
-    """A mounted code volume. Thread-safe.
+    """The mounted volume with the images and folders that the customer of an app has uploaded. Thread-safe.
 
     Attributes:
         store: its images. Call `refresh` after they have changed.

@@ -10,10 +10,10 @@ from collections.abc import Iterator, Mapping
 from ...common.words import DAY, brief
 from ...errors import Problem
 from ..reservation._backups import SNAPSHOT_ID, VOLUMES_FOLDER
-from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._formats import is_port, read_local_id, read_path
-from ..reservation._options import OPTIONS_PATH, Backup, Options, Restore, WorkloadOptions
+from ..reservation._options import OPTIONS_PATH, BackupOptions, Options, RestoreRequest, WorkloadOptions
+from ..reservation._state import WorkloadRef
 
 _MIN_PERIOD = 60
 _MAX_PERIOD = 7 * DAY
@@ -64,7 +64,7 @@ def check_repository(url: str, path: str) -> Iterator[Problem]:
         yield Problem("names no bucket, as in s3:https://HOST/BUCKET/PATH", path)
 
 
-def _check_backup(backup: Backup, path: str) -> Iterator[Problem]:
+def _check_backup(backup: BackupOptions, path: str) -> Iterator[Problem]:
     yield from check_repository(backup.to, f"{path}.to")
     if not _MIN_PERIOD <= backup.every <= _MAX_PERIOD:
         yield Problem(f"must be {_MIN_PERIOD} seconds to {_MAX_PERIOD // DAY} days", f"{path}.every")
@@ -110,7 +110,9 @@ def _check_independence(backup: WorkloadOptions, options: Options, path: str) ->
             yield Problem("is the backup container, which no other can wait for", where)
 
 
-def _check_restore(restore: Restore, by_id: Mapping[int, WorkloadRef], revision: int, path: str) -> Iterator[Problem]:
+def _check_restore(
+    restore: RestoreRequest, by_id: Mapping[int, WorkloadRef], revision: int, path: str
+) -> Iterator[Problem]:
     if not SNAPSHOT_ID.fullmatch(restore.snapshot):
         yield Problem("is not the full id of a snapshot: 64 hex digits, with small letters", f"{path}.snapshot")
     if not 1 <= restore.number <= revision:

@@ -15,7 +15,7 @@ SINGLE_FILE = "file"
 LOG_SUFFIXES = ("-wal", "-journal", ".wal")
 """The ends of the names of the logs of SQLite and DuckDB. Beside a `SINGLE_FILE`, they belong to it."""
 LOG_NOTE = "file-log.json"
-"""The name of the `LogNote` in the volume of a `SINGLE_FILE`."""
+"""The name of the `WalOwner` in the volume of a `SINGLE_FILE`."""
 LOGS_FEATURE = "database_logs"
 """The feature of a node that gives those logs to the container of their file."""
 SIDE_SUFFIXES = (*LOG_SUFFIXES, "-shm")
@@ -28,16 +28,16 @@ MAX_EMPTY_FOLDERS = 128
 """How many folders the option ``filled`` can name for one volume."""
 
 
-class LogNote(msgspec.Struct, frozen=True):
-    """Whose logs a volume has. Snapshots have it as JSON: do not rename its fields."""
+class WalOwner(msgspec.Struct, frozen=True):
+    """Which service and file the write-ahead log in a volume belongs to. Stored as JSON: do not rename its fields."""
 
     service: str
     path: str  # of the database in that service
     modified: int  # the time of the database that the logs belong to, in Unix time
 
 
-class Place(NamedTuple):
-    """A folder in a home."""
+class DataLocation(NamedTuple):
+    """Where data lies: a folder in a volume, or on the container's own disk."""
 
     home: str
     folder: str  # "/" for all of it
@@ -52,12 +52,12 @@ class Place(NamedTuple):
         return "the container's own disk" if self.is_kept else f"volume {self.home}"
 
 
-class Move(NamedTuple):
+class DataMove(NamedTuple):
     """A path of the container whose data gets another place."""
 
     path: str
-    source: Place
-    target: Place
+    source: DataLocation
+    target: DataLocation
     others: tuple[str, ...]  # the folders in it, by relative path, that have or get a home of their own
 
 
@@ -67,7 +67,7 @@ def merge_layouts(old: Layout, wanted: Layout) -> dict[str, str]:
     return {**uncovered, **wanted}
 
 
-def list_moves(old: Layout, wanted: Layout) -> Iterator[Move]:
+def list_moves(old: Layout, wanted: Layout) -> Iterator[DataMove]:
     """Yield the moves from one layout to another, with outer folders first."""
     paths = sorted({*old, *wanted})
     for path in paths:
@@ -81,13 +81,13 @@ def list_moves(old: Layout, wanted: Layout) -> Iterator[Move]:
         is_nested = wanted.get(before) == source.home or old.get(after) == target.home
         if source.home != target.home and (source.is_kept or target.is_kept or is_nested):
             others = tuple(each.removeprefix(f"{path}/") for each in paths if each.startswith(f"{path}/"))
-            yield Move(path, source, target, others)
+            yield DataMove(path, source, target, others)
 
 
-def locate(layout: Layout, path: str) -> Place | None:
+def locate(layout: Layout, path: str) -> DataLocation | None:
     """Return where a folder is stored; None if it has no home."""
     mountpoint = find_mountpoint(layout, path)
-    return Place(layout[mountpoint], path.removeprefix(mountpoint) or "/") if mountpoint else None
+    return DataLocation(layout[mountpoint], path.removeprefix(mountpoint) or "/") if mountpoint else None
 
 
 def is_database(name: str, head: bytes) -> bool:

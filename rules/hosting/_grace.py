@@ -4,8 +4,8 @@ from collections.abc import Mapping
 
 from ...common.words import DAY
 from ...models.documents import Data
-from ..reservation._case import placements_of
 from ..reservation._enums import WorkloadKind
+from ..reservation._state import placements_of
 from ._offers import AVAILABLE, Availability
 
 GRACE_FEATURE = "grace"

@@ -14,8 +14,8 @@ _MAX_LENGTH = 1024
 _MAX_LIFETIME = 900  # seconds: ten minutes, and five for clocks that differ
 
 
-class Grant(msgspec.Struct, frozen=True):
-    """What a customer asks a node for, and who can read the answer."""
+class NodeQueryGrant(msgspec.Struct, frozen=True):
+    """A customer's signed request for logs or usage from a node, and who can read the answer."""
 
     node_id: str
     gwid: str
@@ -26,12 +26,12 @@ class Grant(msgspec.Struct, frozen=True):
     samples_after: int = 0  # the time of the last sample that the customer has
 
 
-def read_grant(text: str) -> Grant:
+def read_grant(text: str) -> NodeQueryGrant:
     """Parse the JSON text of a grant, or raise `InputError`."""
     if len(text) > _MAX_LENGTH:
         raise InputError(f"has {len(text)} characters; the maximum is {_MAX_LENGTH}", path="grant")
     try:
-        return msgspec.json.decode(text, type=Grant)
+        return msgspec.json.decode(text, type=NodeQueryGrant)
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         raise InputError(f"cannot be read: {error}", path="grant") from error
 
@@ -44,7 +44,7 @@ def is_grant_signed(text: str, signature: str, key: bytes) -> bool:
         return False
 
 
-def check_grant_time(grant: Grant, now: int) -> None:
+def check_grant_time(grant: NodeQueryGrant, now: int) -> None:
     """Raise `PermissionDenied` for a grant that has expired, or would last too long."""
     if not now < grant.expires <= now + _MAX_LIFETIME:
         problem = f"the grant has expired, or lasts more than {_MAX_LIFETIME // 60} minutes"

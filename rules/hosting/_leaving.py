@@ -1,13 +1,13 @@
 """What a customer can change to take her data away, whatever her farmer says (``docs/complaints.md``)."""
 
-from ..reservation._case import Case, Proposal
+from ..reservation._state import PendingRevision, ReservationState
 from ._plan import plan_of
 
 _MAX_CORES = 1
 _MAX_MEMORY = 2048  # MiB
 
 
-def only_switches_backups(case: Case, proposal: Proposal) -> bool:
+def only_switches_backups(case: ReservationState, proposal: PendingRevision) -> bool:
     """Return whether a revision does nothing but turn backups off, or on with a container of the usual size."""
     backup_ids = {options.workload_id for options in (*case.options, *proposal.options) if options.backup}
     for container in proposal.data.containers:

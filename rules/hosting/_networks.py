@@ -13,7 +13,7 @@ from ..reservation._formats import Address, Cidr, read_address, read_cidr
 _NO_KEY = "is not a WireGuard key, which is 32 bytes as base64 text"
 
 
-class Member(msgspec.Struct, frozen=True, gc=False):
+class NetworkMember(msgspec.Struct, frozen=True, gc=False):
     """A container or a kubernetes machine with an address in a network, and the path of that field."""
 
     path: str
@@ -31,17 +31,19 @@ class _Subnet(msgspec.Struct, frozen=True, gc=False):
     position: int
 
 
-def iter_network_members(data: Data) -> Iterator[Member]:
+def iter_network_members(data: Data) -> Iterator[NetworkMember]:
     """Yield each address that a container or a kubernetes machine has in a network."""
     for position, container in enumerate(data.containers):
         for index, connection in enumerate(container.network_connection):
             path = f"data_reservation.containers[{position}].network_connection[{index}]"
-            yield Member(
+            yield NetworkMember(
                 path, container.node_id, connection.network_id, connection.ipaddress, "container", container.workload_id
             )
     for position, machine in enumerate(data.kubernetes):
         path = f"data_reservation.kubernetes[{position}]"
-        yield Member(path, machine.node_id, machine.network_id, machine.ipaddress, "machine", machine.workload_id)
+        yield NetworkMember(
+            path, machine.node_id, machine.network_id, machine.ipaddress, "machine", machine.workload_id
+        )
 
 
 def node_address(subnet: str) -> str:
@@ -181,7 +183,9 @@ def _check_addresses(data: Data) -> Iterator[Problem]:
             yield Problem(f"{earlier} already has the address {address}", f"{member.path}.ipaddress")
 
 
-def _check_member(member: Member, address: Address, resources: Mapping[str, NetworkResource]) -> Iterator[Problem]:
+def _check_member(
+    member: NetworkMember, address: Address, resources: Mapping[str, NetworkResource]
+) -> Iterator[Problem]:
     """Check that a network is on the node of a member, and that the member's address is in the subnet there."""
     if member.node_id not in resources:
         message = f"network {member.network_id!r} is not on node {member.node_id!r}"

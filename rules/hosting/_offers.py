@@ -9,10 +9,10 @@ from ...common.versions import is_too_old
 from ...errors import Problem
 from ...models.documents import Container
 from ..reservation._backups import DEFAULT_KEEP_DAYS, RECOVERY_FEATURE
-from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._options import FILLED_FEATURE, HARDENING_FEATURE, OPTION_FEATURES, RESTARTS_FEATURE, SYNC_FEATURE
-from ..status._pools import Pool
+from ..reservation._state import WorkloadRef
+from ..status._pools import PoolUsage
 from ._registries import may_pull_from, registry_of
 from ._uploads import UPLOAD_FEATURE, is_uploaded
 
@@ -51,7 +51,7 @@ class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
     is_cloned: bool = False  # whether two machines have reported with its key since it was last resumed
     reason: str = ""  # why it is paused, for its customers
     retires: int = 0  # from when nothing runs on it, in Unix time; 0 for never
-    pool: Pool | None = None
+    pool: PoolUsage | None = None
     owner_id: int = 0  # the user who gets its shared folders, and who alone may learn of them; 0 if it does not say
     shares: tuple[str, ...] = ()  # those folders
     unwritable: tuple[tuple[str, str], ...] = ()  # paths in them, each with the cause for which no app can write there

@@ -2,10 +2,10 @@
 
 The models keep their md5, so newer fields travel only in the JSON text that the customer signs:
 
-- ``name``, ``devices``, and the `Heading` of a revision
+- ``name``, ``devices``, and the `RevisionHeader` of a revision
 - ``options``, whose entries `read_options` reads
 - ``publish``, whose entries `read_sites` reads
-- ``share`` and ``missing_folders``, which are a `Sharing`
+- ``share`` and ``missing_folders``, which are a `SharedFolders`
 - ``prices``, ``grace``, ``kept``, ``replaces``, ``resume``, ``down``, ``awaits_data``, ``needs_snapshot``,
   ``delete_logs``, ``listed_names`` and ``renews_from_balance``
 
@@ -51,7 +51,7 @@ _EXPECTED = {
 }
 
 
-class Heading(msgspec.Struct, frozen=True):
+class RevisionHeader(msgspec.Struct, frozen=True):
     """What a revision says about itself."""
 
     revision: Annotated[int, msgspec.Meta(ge=2, lt=2**31)]
@@ -60,19 +60,19 @@ class Heading(msgspec.Struct, frozen=True):
     delete_data: tuple[_Number, ...] = ()
 
 
-class Extras(msgspec.Struct, frozen=True):
+class ExtraFields(msgspec.Struct, frozen=True):
     """The fields of a signed text that the models do not have."""
 
     name: str = ""
     options: Options = ()
     sites: Sites = ()  # the field ``publish``
     prices: Any = None  # as signed, for `check_prices`; None if the text has none
-    heading: Heading | None = None  # only `parse_extras` sets it, and only for a revision
+    heading: RevisionHeader | None = None  # only `parse_extras` sets it, and only for a revision
     grace: bool = False  # whether the customer asks for a grace period
     replaces: int = 0  # the reservation that this one is moved or restored from
 
 
-class Sharing(msgspec.Struct, frozen=True):
+class SharedFolders(msgspec.Struct, frozen=True):
     """What a text says about the folders of its customer's own server."""
 
     share: tuple[str, ...] = ()  # those that the customer shares; a later mount in one of them is shared, too
@@ -90,7 +90,7 @@ class Sharing(msgspec.Struct, frozen=True):
 # A text that was registered
 
 
-def parse_extras(json: str) -> Extras:
+def parse_extras(json: str) -> ExtraFields:
     """Return the extra fields of a signed text. An empty string has none. Sealed options stay sealed.
 
     Raises:
@@ -213,14 +213,14 @@ def _read_strings(json: str, field: str) -> list[str]:
     return [label for label in listed if isinstance(label, str)]
 
 
-def read_sharing(json: str) -> Sharing:
+def read_sharing(json: str) -> SharedFolders:
     """Return the shared and the missing folders of a signed text. Fields of another form can be a client's own."""
     try:
-        sharing = msgspec.convert(parse_json_object(json or "{}", "json"), Sharing)
+        sharing = msgspec.convert(parse_json_object(json or "{}", "json"), SharedFolders)
     except msgspec.ValidationError:
-        return Sharing()
+        return SharedFolders()
     is_absolute = all(folder.startswith("/") for folder in (*sharing.share, *sharing.list_missing()))
-    return sharing if is_absolute else Sharing()
+    return sharing if is_absolute else SharedFolders()
 
 
 def digest_of(json: str) -> str:
@@ -241,7 +241,7 @@ def split_extras(sent: object) -> tuple[object, Mapping[str, object]]:
     return {field: value for field, value in sent.items() if field not in extras}, extras
 
 
-def read_extras(signed: Mapping[str, Any] | None, in_data: Mapping[str, object]) -> tuple[Extras, list[Problem]]:
+def read_extras(signed: Mapping[str, Any] | None, in_data: Mapping[str, object]) -> tuple[ExtraFields, list[Problem]]:
     """Read the extra fields of a registration or a revision, and return them with all validation errors.
 
     ``signed`` is the parsed text, or None if the client sent none. ``in_data`` is from `split_extras`. If there is a
@@ -263,7 +263,7 @@ def read_extras(signed: Mapping[str, Any] | None, in_data: Mapping[str, object])
     valid_name = str(name) if is_name(name) else ""
     grace = _read_grace(signed, in_data, problems)
     replaces = _read_replaces(signed, in_data, problems)
-    return Extras(valid_name, options, sites, prices, grace=grace, replaces=replaces), problems
+    return ExtraFields(valid_name, options, sites, prices, grace=grace, replaces=replaces), problems
 
 
 def _read_replaces(signed: Mapping[str, Any] | None, in_data: Mapping[str, object], problems: list[Problem]) -> int:
@@ -317,18 +317,18 @@ def check_unknown_workloads(signed: Mapping[str, Any], model_fields: Collection[
             yield Problem("this grid has no workloads of this kind; order without them", f"json.{brief(field, 40)}")
 
 
-def heading_of(signed: Mapping[str, Any]) -> Heading:
+def heading_of(signed: Mapping[str, Any]) -> RevisionHeader:
     """Read the heading of a revision from its parsed text; raise `InputError` with all validation errors."""
     read = {}
     problems = []
-    for field in msgspec.structs.fields(Heading):
+    for field in msgspec.structs.fields(RevisionHeader):
         if field.required or signed.get(field.name) is not None:
             try:
                 read[field.name] = msgspec.convert(signed.get(field.name), field.type)
             except ValueError:
                 problems.append(Problem(f"must be {_EXPECTED[field.name]}", f"json.{field.name}"))
     InputError.raise_if_any(problems)
-    return Heading(**read)
+    return RevisionHeader(**read)
 
 
 def is_name(value: object) -> bool:
@@ -345,7 +345,7 @@ def check_name(value: object, path: str) -> list[Problem]:
 def check_prices(signed: object, asked: Sequence[Price]) -> Iterator[Problem]:
     """Check that no signed price is below what its farm asks for now. A text without prices passes.
 
-    ``signed`` is `Extras.prices`: a list of objects with ``farm``, ``amount`` and ``currency``.
+    ``signed`` is `ExtraFields.prices`: a list of objects with ``farm``, ``amount`` and ``currency``.
     """
     if signed is None:
         return
@@ -373,7 +373,7 @@ def _parse_amount(amount: object) -> Decimal:
 # A text that the server writes for the customer to sign
 
 
-def append_extras(text: str, extras: Extras) -> str:
+def append_extras(text: str, extras: ExtraFields) -> str:
     """Add options, public names, and the other extra fields of a registration to the JSON text of its data."""
     for field, value in (("options", extras.options), ("publish", extras.sites), ("name", extras.name)):
         text = append_field(text, field, value)

@@ -22,7 +22,7 @@ _MAX_HOST_NAME = 240  # leaves space for ``_owner.``
 _HOST_NAME = r"([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?"
 
 
-class Route(msgspec.Struct, frozen=True):
+class PublishedRoute(msgspec.Struct, frozen=True):
     """A name as its gateway gets it, in ``content.publish`` of a network."""
 
     name: str
@@ -30,7 +30,7 @@ class Route(msgspec.Struct, frozen=True):
     port: int
 
 
-Routes = dict[tuple[str, int], list[Route]]
+Routes = dict[tuple[str, int], list[PublishedRoute]]
 """The names of a reservation, by the gateway and the workload id of the network."""
 
 
@@ -71,7 +71,7 @@ def build_routes(data: Data, sites: Sites) -> Routes:
         target = find_target(site, data)
         if target:
             network_id, address = target
-            routes.setdefault((site.node_id, network_id), []).append(Route(site.name, address, site.port))
+            routes.setdefault((site.node_id, network_id), []).append(PublishedRoute(site.name, address, site.port))
     return routes
 
 
@@ -141,6 +141,6 @@ def _is_member(node_id: str, data: Data) -> bool:
     return any(resource.node_id == node_id for network in data.networks for resource in network.network_resources)
 
 
-def routes_in(content: Mapping[str, object]) -> list[Route]:
+def routes_in(content: Mapping[str, object]) -> list[PublishedRoute]:
     """Return the names in the ``content`` of a network, as a gateway gets it."""
-    return msgspec.convert(content.get("publish", []), list[Route])
+    return msgspec.convert(content.get("publish", []), list[PublishedRoute])

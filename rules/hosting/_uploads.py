@@ -13,9 +13,9 @@ import msgspec
 
 from ...errors import Problem
 from ...models.documents import Data, Result
-from ..reservation._case import Case, WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._options import WorkloadOptions
+from ..reservation._state import ReservationState, WorkloadRef
 
 UPLOAD_FEATURE = "upload"
 """The feature of a node that runs such images. To receive one, it also needs SSH."""
@@ -112,7 +112,7 @@ def find_code_report(results: Iterable[Result]) -> CodeReport | None:
     return None
 
 
-def needs_upload(case: Case) -> bool:
+def needs_upload(case: ReservationState) -> bool:
     """Return whether the node of a running reservation lacks an upload until its customer acts."""
     report = find_code_report(case.reservation.results)
     if report is None or not report.is_stalled or case.has_expired:

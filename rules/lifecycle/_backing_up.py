@@ -4,10 +4,10 @@ The first lines of the docstrings of conditions and effects are printed on the p
 """
 
 from ..reservation._backups import BackupRecord, BackupReport, EarlierRepository, Snapshot
-from ..reservation._case import Case, Step, with_fields
 from ..reservation._enums import NextAction, ResultState
 from ..reservation._formats import format_gwid
 from ..reservation._reports import read_backup_report, report_of
+from ..reservation._state import ReservationState, Transition, with_fields
 from ..status._phases import read_damage
 from . import _events as events
 
@@ -18,33 +18,33 @@ _LONG_PAUSE = 2 / 3  # of the limit
 _WATCHED_PAUSES = 16  # snapshots; with only the last one, the warning would come and go
 
 
-def has_new_period(case: Case, _event: object, _now: int) -> bool:
+def has_new_period(case: ReservationState, _event: object, _now: int) -> bool:
     """Backups begin, end, or get another period."""
     record = case.terms.backups
     return _find_period(case) != (record.period if record else 0)
 
 
-def restart_periods(case: Case, _event: object, now: int) -> Step:
+def restart_periods(case: ReservationState, _event: object, now: int) -> Transition:
     """Count the periods without a backup from now."""
     record = case.terms.backups or BackupRecord()
     failure = record.failure if case.backup_options else ""
     restarted = with_fields(record, period=_find_period(case), counted_from=now, failure=failure)
-    return Step(case.with_terms(backups=restarted))
+    return Transition(case.with_terms(backups=restarted))
 
 
-def _find_period(case: Case) -> int:
+def _find_period(case: ReservationState) -> int:
     """Return the seconds between two backups of a deployed reservation; 0 if none are expected."""
     options = case.backup_options
     if options is None or options.backup is None or case.is_preloading:
         return 0
     for workload_id, _, node_id in case.placements:
-        has_ended = case.is_suspended(node_id) or case.owner_of(node_id) in case.terms.stopped
+        has_ended = case.is_suspended(node_id) or case.owner_of(node_id) in case.terms.stop_times
         if workload_id == options.workload_id and has_ended:
             return 0
     return options.backup.every
 
 
-def compute_overdue_time(case: Case) -> int:
+def compute_overdue_time(case: ReservationState) -> int:
     """Return from when the backup of a reservation is overdue, in Unix time; 0 if none is expected."""
     record = case.terms.backups
     if record is None or not record.period or case.state is not NextAction.deploy:
@@ -52,18 +52,18 @@ def compute_overdue_time(case: Case) -> int:
     return record.counted_from + _OVERDUE_PERIODS * record.period
 
 
-def is_backup_overdue(case: Case, now: int) -> bool:
+def is_backup_overdue(case: ReservationState, now: int) -> bool:
     """Return whether a reservation has had no good snapshot for three periods."""
     return 0 < compute_overdue_time(case) <= now
 
 
-def is_repository_damaged(case: Case) -> bool:
+def is_repository_damaged(case: ReservationState) -> bool:
     """Return whether the node of a reservation has found that its repository has lost data."""
     record = case.terms.backups
     return record is not None and read_damage(record.damage, record.failure) != "no"
 
 
-def describe_long_pause(case: Case) -> str:
+def describe_long_pause(case: ReservationState) -> str:
     """Return that a recent backup has paused writes for nearly as long as it may; empty if none has."""
     record = case.terms.backups
     if record is None or not record.period:
@@ -78,7 +78,7 @@ def describe_long_pause(case: Case) -> str:
     return f"a recent backup has paused writes for {pause:.1f} s, and one that needs more than {limit:g} s fails"
 
 
-def keep_report(case: Case, event: events.ResultReported, now: int) -> Case:
+def keep_report(case: ReservationState, event: events.ResultReported, now: int) -> ReservationState:
     """Return a case with the `BackupReport` of a result, if that is about its own backups."""
     options = case.backup_options
     if options is None or options.backup is None or options.workload_id != event.workload_id:
@@ -121,7 +121,9 @@ def _list_snapshots(report: BackupReport, record: BackupRecord, revision: int, c
     return tuple(sorted(snapshots, key=lambda snapshot: snapshot.time))
 
 
-def is_routine_report(before: Case, after: Case, event: events.Event, now: int) -> bool:
+def is_routine_report(
+    before: ReservationState, after: ReservationState, event: events.ReservationEvent, now: int
+) -> bool:
     """Return whether an event only says that backups go on as before. The history leaves those out."""
     old = before.terms.backups
     new = after.terms.backups
@@ -139,7 +141,7 @@ def is_routine_report(before: Case, after: Case, event: events.Event, now: int) 
     return _is_container_unchanged(before, event)
 
 
-def _is_container_unchanged(case: Case, event: events.ResultReported) -> bool:
+def _is_container_unchanged(case: ReservationState, event: events.ResultReported) -> bool:
     """Return whether a result is about the backup container, and says of it what the one before did."""
     options = case.backup_options
     if options is None or options.workload_id != event.workload_id:

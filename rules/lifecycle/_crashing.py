@@ -1,15 +1,15 @@
 """Keeps the reports of a crash loop out of the history (``docs/logs.md``, "Exits and restarts")."""
 
 from ...common.words import HOUR
-from ..reservation._case import Case, Step
 from ..reservation._enums import NextAction, ResultState
 from ..reservation._formats import format_gwid
 from ..reservation._reports import drop_field, is_interim, report_of
 from ..reservation._runs import RUNS_FIELD, find_last_crash, read_runs
+from ..reservation._state import ReservationState, Transition
 from . import _events as events
 
 
-def is_repeated_run(before: Case, step: Step, event: events.Event) -> bool:
+def is_repeated_run(before: ReservationState, step: Transition, event: events.ReservationEvent) -> bool:
     """Return whether an event only says that a container was restarted, or goes on crashing."""
     if not isinstance(event, events.ResultReported) or (runs := read_runs(event.result)) is None:
         return False

@@ -9,19 +9,19 @@ from ...common.words import moment
 from ...errors import Conflict, InputError, PermissionDenied
 from ...models.documents import Reservation
 from ..money._refunds import list_repayments
-from ..reservation._case import Case, Placement, QueueRow, Step, is_deletion, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._formats import format_gwid
 from ..reservation._options import Options
 from ..reservation._quorum import Quorum, quorum, signers_of
 from ..reservation._settings import Settings
-from ..reservation._terms import Answer, Terms
+from ..reservation._state import Placement, QueueRow, ReservationState, Transition, is_deletion, with_fields
+from ..reservation._terms import Approval, Terms
 from . import _events as events
 from ._refusals import make_conflict
 from ._renewing import get_renewal, is_repeated_answer
 from ._retrying import is_being_retried
 from ._revising import is_repeated_revision
-from ._states import TABLE, Row, next_deadline, record_result
+from ._states import TABLE, TransitionRow, next_deadline, record_result
 from ._suspending import is_repeated_decision
 from ._tasks import explain_invalid_state, waits_for
 
@@ -47,7 +47,7 @@ def open_case(
     customer_signed: bool,
     terms: Terms = Terms(),  # noqa: B008 - it is frozen
     options: Options = (),
-) -> Step:
+) -> Transition:
     """Create the case of a new reservation that passed `check_registration`. The caller sets id and epoch.
 
     This clears all other fields that the server sets, and the customer's signature unless it verified.
@@ -61,12 +61,17 @@ def open_case(
         signatures_delete=[],
         results=[],
     )
-    case = Case(clean, tuple(farmers), tuple(placements), terms=terms, options=options)
+    case = ReservationState(clean, tuple(farmers), tuple(placements), terms=terms, options=options)
     event = events.Registered(customer_signed)
     return _apply_rows(case, _find_row(None, case, event, 0), event, 0)
 
 
-def apply(case: Case, event: events.Event, now: int, settings: Settings = Settings()) -> Step:  # noqa: B008 - it is frozen
+def apply(
+    case: ReservationState,
+    event: events.ReservationEvent,
+    now: int,
+    settings: Settings = Settings(),  # noqa: B008 - it is frozen
+) -> Transition:
     """Apply an event to a reservation, and return the result. The case itself does not change.
 
     The caller has verified signatures, and found the reporting node. Repeating an event changes nothing, and neither
@@ -82,10 +87,10 @@ def apply(case: Case, event: events.Event, now: int, settings: Settings = Settin
         if 0 < deadline <= now:
             raise make_conflict(case, f"expired at {moment(deadline)}: this comes too late")
         if _is_repeat(case, event):
-            return Step(case, changed=False)
+            return Transition(case, changed=False)
     row = _find_row(case.state, case, event, now)
     if row is None and isinstance(event, events.DeadlinePassed):
-        return Step(case, changed=False)
+        return Transition(case, changed=False)
     if row is None:
         raise make_conflict(case, _explain_conflict(case, event))
     if isinstance(event, events.ResultReported):
@@ -96,7 +101,9 @@ def apply(case: Case, event: events.Event, now: int, settings: Settings = Settin
     return _apply_rows(case, row, event, now)
 
 
-def _find_row(state: NextAction | None, case: Case, event: events.Event | None, now: int) -> Row | None:
+def _find_row(
+    state: NextAction | None, case: ReservationState, event: events.ReservationEvent | None, now: int
+) -> TransitionRow | None:
     """Return the first row of the table that applies to an event; without an event, the one that applies at once."""
     for row in _select_rows(state, event.name if event else "at once"):
         if row.when(case, event, now):
@@ -105,12 +112,14 @@ def _find_row(state: NextAction | None, case: Case, event: events.Event | None, 
 
 
 @cache
-def _select_rows(state: NextAction | None, trigger: str) -> list[Row]:
+def _select_rows(state: NextAction | None, trigger: str) -> list[TransitionRow]:
     """Return the rows of the table for a state and the name of an event, in their order."""
     return [row for row in TABLE if row.state is state and row.trigger == trigger]
 
 
-def _apply_rows(case: Case, row: Row | None, event: events.Event, now: int) -> Step:
+def _apply_rows(
+    case: ReservationState, row: TransitionRow | None, event: events.ReservationEvent, now: int
+) -> Transition:
     """Apply a row, then every row that applies at once, and return all their effects."""
     moves: list[NextAction] = []
     enqueue: tuple[QueueRow, ...] = ()
@@ -126,10 +135,10 @@ def _apply_rows(case: Case, row: Row | None, event: events.Event, now: int) -> S
     if moves:
         states: Any = type(case.reservation.next_action)  # the enumeration of the reservation's model
         case = case.with_reservation(with_fields(case.reservation, next_action=states(moves[-1])))
-    return Step(case, moves=tuple(moves), enqueue=enqueue, dequeue=dequeue)
+    return Transition(case, moves=tuple(moves), enqueue=enqueue, dequeue=dequeue)
 
 
-def _is_repeat(case: Case, event: events.Event) -> bool:
+def _is_repeat(case: ReservationState, event: events.ReservationEvent) -> bool:
     """Return whether an event is a repetition, which changes nothing. Invalid reservations refuse them."""
     state = case.state
     match event:
@@ -156,7 +165,7 @@ def _is_repeat(case: Case, event: events.Event) -> bool:
     return False
 
 
-def _is_recorded(case: Case, event: events.Event) -> bool:
+def _is_recorded(case: ReservationState, event: events.ReservationEvent) -> bool:
     """Return whether the terms of a reservation already record an event."""
     terms = case.terms
     match event:
@@ -172,18 +181,18 @@ def _is_recorded(case: Case, event: events.Event) -> bool:
         case events.Retried():
             return is_being_retried(case, event.workload_id)
         case events.PaymentReturned(farmer):
-            repaid = [repayment.tid for repayment in terms.repaid] + [tid for tid, _ in terms.returned]
+            repaid = [repayment.tid for repayment in terms.repaid] + [tid for tid, _ in terms.old_refunds]
             return farmer in repaid and not list_repayments(case, farmer, 0)
         case events.Suspended() | events.Resumed() | events.NodePaused() | events.CustomerRefused():
             return is_repeated_decision(case, event)
         case events.NodeLost():
-            return event.node_id in terms.lost
+            return event.node_id in terms.lost_nodes
         case events.NodeFound():
-            return event.node_id not in terms.lost
+            return event.node_id not in terms.lost_nodes
     return False
 
 
-def _limit_result(case: Case, event: events.ResultReported, limit: int) -> events.ResultReported:
+def _limit_result(case: ReservationState, event: events.ResultReported, limit: int) -> events.ResultReported:
     """Return a report as it can be stored; refuse it if all results exceed ``limit``. A deletion loses its text."""
     after = _measure_results(record_result(case, event, 0).case)
     if after <= limit or after <= _measure_results(case):
@@ -194,12 +203,12 @@ def _limit_result(case: Case, event: events.ResultReported, limit: int) -> event
     raise InputError(message, path="result")
 
 
-def _measure_results(case: Case) -> int:
+def _measure_results(case: ReservationState) -> int:
     """Return the size in bytes of the messages and data of all results."""
     return sum(len(result.message.encode()) + len(result.data_json.encode()) for result in case.reservation.results)
 
 
-def _explain_conflict(case: Case, event: events.Event) -> str:
+def _explain_conflict(case: ReservationState, event: events.ReservationEvent) -> str:
     """Return the message for an event without a row: the state, the event, and what the reservation waits for."""
     what: str = event.name
     if isinstance(event, events.ResultReported):
@@ -219,7 +228,7 @@ _PROCEDURES = (_DEPLOYMENT, _EXTENSION, _DELETION, _REVISION)
 """The purposes of the signatures that are needed together, in order."""
 
 
-def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: int = 0) -> Case:
+def with_signature(case: ReservationState, purpose: Purpose, tid: int, now: int, *, until: int = 0) -> ReservationState:
     """Return a reservation as it would be with one more signature, or the same case if that changes nothing.
 
     ``until`` is the end that the customer requests in an extension. The number and the end to sign are those of the
@@ -238,7 +247,7 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
         raise make_conflict(case, f"waits for no signature to {purpose} it")
     declines_growth = purpose is Purpose.decline and case.growth is not None
     if case.proposal and (purpose in _REVISION or declines_growth):
-        answered = events.RevisionAnswered(purpose, Answer(tid, case.proposal.number, signature, now))
+        answered = events.RevisionAnswered(purpose, Approval(tid, case.proposal.number, signature, now))
         return apply(case, answered, now).case
     if purpose in _REVISION:
         raise make_conflict(case, "has no revision that waits for signatures")
@@ -253,12 +262,12 @@ def with_signature(case: Case, purpose: Purpose, tid: int, now: int, *, until: i
         number = earlier.number + 1 if earlier else 1
     elif purpose is Purpose.customer or (purpose in _EXTENSION and not requests):
         raise PermissionDenied(f"threebot {tid} cannot sign this for reservation {case.reservation.id}", path="as")
-    answer = Answer(tid, number, signature, now)
+    answer = Approval(tid, number, signature, now)
     event = _SIGNED[purpose](tid, answer) if purpose in _SIGNED else events.Answered(purpose, answer, until)
     return apply(case, event, now).case
 
 
-def as_deleted(case: Case, now: int, *, by_operator: bool) -> Case:
+def as_deleted(case: ReservationState, now: int, *, by_operator: bool) -> ReservationState:
     """Return a reservation as it would be if its signers or the operator deleted it; unchanged if they cannot."""
     with suppress(Conflict):
         if by_operator:
@@ -268,12 +277,12 @@ def as_deleted(case: Case, now: int, *, by_operator: bool) -> Case:
     return case
 
 
-def can_sign(case: Case, purpose: Purpose, now: int) -> tuple[int, ...]:
+def can_sign(case: ReservationState, purpose: Purpose, now: int) -> tuple[int, ...]:
     """Return the threebot ids of those whose signature for a purpose would count now, even if enough have signed."""
     return tuple([tid for tid in signers_of(case, purpose) if _would_signature_count(case, purpose, tid, now)])
 
 
-def _would_signature_count(case: Case, purpose: Purpose, tid: int, now: int) -> bool:
+def _would_signature_count(case: ReservationState, purpose: Purpose, tid: int, now: int) -> bool:
     """Return whether a person's signature would be accepted now, and would change the reservation."""
     try:
         return with_signature(case, purpose, tid, now) is not case
@@ -281,7 +290,7 @@ def _would_signature_count(case: Case, purpose: Purpose, tid: int, now: int) -> 
         return False
 
 
-def still_needed(case: Case, purpose: Purpose) -> Iterator[tuple[Purpose, Quorum]]:
+def still_needed(case: ReservationState, purpose: Purpose) -> Iterator[tuple[Purpose, Quorum]]:
     """Yield each quorum that still blocks the deployment, extension, revision or deletion of ``purpose``."""
     for procedure in _PROCEDURES:
         if purpose not in procedure:

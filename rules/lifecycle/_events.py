@@ -8,32 +8,32 @@ import msgspec
 from ...models.documents import Result, Signature
 from ..hosting._offers import Availability
 from ..money._prices import Tariff
-from ..reservation._case import Proposal, is_deletion
 from ..reservation._enums import Purpose
-from ..reservation._terms import Acceptance, Answer, Pause
+from ..reservation._state import PendingRevision, is_deletion
+from ..reservation._terms import Approval, AutoAcceptance, NodePause
 
 
-class Event(msgspec.Struct, frozen=True):
+class ReservationEvent(msgspec.Struct, frozen=True):
     """Something that happens to a reservation, which `apply` takes."""
 
     name: ClassVar[str]  # as in the table of states
 
 
-class Registered(Event, frozen=True):
+class Registered(ReservationEvent, frozen=True):
     """A checked reservation was registered, with or without its customer's signature. Only `open_case` creates it."""
 
     name = "register"
     customer_signed: bool
 
 
-class CustomerSigned(Event, frozen=True):
+class CustomerSigned(ReservationEvent, frozen=True):
     """The customer signed; the signature is a hex string."""
 
     name = "sign_customer"
     signature: str
 
 
-class Signed(Event, frozen=True):
+class Signed(ReservationEvent, frozen=True):
     """A user signed for one purpose; ``entry`` is what the reservation keeps of the signature."""
 
     purpose: ClassVar[Purpose]
@@ -41,9 +41,9 @@ class Signed(Event, frozen=True):
     entry: Signature
 
     @property
-    def answer(self) -> Answer:
-        """The same signature as an `Answer` with number 0, which stands for the reservation itself."""
-        return Answer(self.tid, 0, self.entry.signature, self.entry.epoch)
+    def answer(self) -> Approval:
+        """The same signature as an `Approval` with number 0, which stands for the reservation itself."""
+        return Approval(self.tid, 0, self.entry.signature, self.entry.epoch)
 
 
 class ProvisionSigned(Signed, frozen=True):
@@ -67,11 +67,11 @@ class DeleteSigned(Signed, frozen=True):
     purpose = Purpose.delete
 
 
-class Answered(Event, frozen=True):
+class Answered(ReservationEvent, frozen=True):
     """A user requested, approved, confirmed or declined an extension. Number 0 declines the reservation itself."""
 
     purpose: Purpose  # ``extend``, ``extend-paid`` or ``decline``; ``renew`` for a standing signature
-    answer: Answer
+    answer: Approval
     until: int = 0  # the requested end, in Unix time
 
     @property
@@ -86,21 +86,21 @@ class RenewalRequested(Answered, frozen=True):
     name = "renewal"
 
 
-class Proposed(Event, frozen=True):
+class Proposed(ReservationEvent, frozen=True):
     """The customer signed a revision, which passed `check_revision`."""
 
     name = "reservation_change"
-    proposal: Proposal
+    proposal: PendingRevision
     base: str  # the digest of the text that it changes
     tariffs: Mapping[str, Tariff] = {}  # the current prices, by node id; free nodes are absent
     free_nodes: Collection[str] = ()  # the nodes that are ``free_to_use``
 
 
-class RevisionAnswered(Event, frozen=True):
+class RevisionAnswered(ReservationEvent, frozen=True):
     """A user approved a revision, confirmed the payment of its added capacity, or declined it."""
 
     purpose: Purpose  # ``change``, ``change-paid`` or ``decline``
-    answer: Answer  # with the number of the revision
+    answer: Approval  # with the number of the revision
 
     @property
     def name(self) -> str:  # type: ignore[override]
@@ -108,11 +108,11 @@ class RevisionAnswered(Event, frozen=True):
         return f"sign_{self.purpose.name}"
 
 
-class Accepted(Event, frozen=True):
+class Accepted(ReservationEvent, frozen=True):
     """A farmer's rule accepts the reservation, an extension, or added capacity."""
 
     name = "accept_rule"
-    acceptance: Acceptance
+    acceptance: AutoAcceptance
 
 
 class CreditDrawn(Accepted, frozen=True):
@@ -121,7 +121,7 @@ class CreditDrawn(Accepted, frozen=True):
     revision: int  # that added the capacity; 0 for the reservation itself, and for an extension
 
 
-class Retried(Event, frozen=True):
+class Retried(ReservationEvent, frozen=True):
     """The customer retries a failed workload."""
 
     name = "workload_retry"
@@ -129,16 +129,16 @@ class Retried(Event, frozen=True):
     delete_data: bool = False
 
 
-class PaymentReturned(Event, frozen=True):
+class PaymentReturned(ReservationEvent, frozen=True):
     """The customer confirmed a farmer's refund."""
 
     name = "payment_returned"
     farmer_tid: int
     epoch: int = 0  # Unix time by the clock; the time of deadlines can be behind it
-    amount: str = ""  # what she has back, as `describe_debt` writes it; empty for whatever is owed
+    amount: str = ""  # what the customer has back, as `describe_debt` writes it; empty for whatever is owed
 
 
-class NodeLost(Event, frozen=True):
+class NodeLost(ReservationEvent, frozen=True):
     """A node was marked as lost."""
 
     name = "node_lost"
@@ -146,22 +146,22 @@ class NodeLost(Event, frozen=True):
     seen: int = 0  # its last poll or report, if it is offline
 
 
-class NodeFound(Event, frozen=True):
+class NodeFound(ReservationEvent, frozen=True):
     """A lost node is back: it polled with its login, or sent a signed result."""
 
     name = "node_found"
     node_id: str
 
 
-class NodePaused(Event, frozen=True):
+class NodePaused(ReservationEvent, frozen=True):
     """A farmer told the customers of a node why it is paused, or resumed it."""
 
     name = "nodes_pause"
     node_id: str
-    pause: Pause | None  # None if it was resumed
+    pause: NodePause | None  # None if it was resumed
 
 
-class CustomerRefused(Event, frozen=True):
+class CustomerRefused(ReservationEvent, frozen=True):
     """A farm refuses the customer, or no longer does."""
 
     name = "farms_accept"
@@ -169,7 +169,7 @@ class CustomerRefused(Event, frozen=True):
     is_refused: bool
 
 
-class Suspended(Event, frozen=True):
+class Suspended(ReservationEvent, frozen=True):
     """A farmer suspends her part, or the operator all parts."""
 
     name = "sign_suspend"
@@ -180,7 +180,7 @@ class Suspended(Event, frozen=True):
     offers: Mapping[str, Availability]  # by node id
 
 
-class Resumed(Event, frozen=True):
+class Resumed(ReservationEvent, frozen=True):
     """A farmer resumes her part, or the operator all parts."""
 
     name = "sign_resume"
@@ -188,13 +188,13 @@ class Resumed(Event, frozen=True):
     number: int  # that the farmer has signed
 
 
-class OperatorDeleted(Event, frozen=True):
+class OperatorDeleted(ReservationEvent, frozen=True):
     """The operator decided to delete the reservation."""
 
     name = "operator_delete"
 
 
-class Reported(Event, frozen=True):
+class Reported(ReservationEvent, frozen=True):
     """A node reported on a workload; ``result`` is what the reservation keeps of it."""
 
     workload_id: int
@@ -220,20 +220,20 @@ class WorkloadDeleted(Reported, frozen=True):
     name = "workload_deleted"
 
 
-class DeadlinePassed(Event, frozen=True):
+class DeadlinePassed(ReservationEvent, frozen=True):
     """Time has passed. Has no effect if no deadline is due."""
 
     name = "deadline"
 
 
-class ClockConfirmed(Event, frozen=True):
+class ClockConfirmed(ReservationEvent, frozen=True):
     """The operator confirmed the clock after an outage, so the time of deadlines skips ``gap`` seconds."""
 
     name = "clock_confirm"
     gap: int
 
 
-def compute_price_time(event: Event, now: int, lag: int) -> int:
+def compute_price_time(event: ReservationEvent, now: int, lag: int) -> int:
     """Return the time of a signature on the clock that prices use.
 
     ``now`` is the time of deadlines. When the price was set, that was ``lag`` seconds behind the clock. It still is,

@@ -6,19 +6,19 @@ The first lines of the docstrings are printed on the page ``docs/reference/state
 from ...common.words import moment
 from ...errors import Conflict
 from ..money._shares import compute_current_shares, has_excess, is_larger
-from ..reservation._case import Case, QueueRow, Step, is_deletion, with_fields
 from ..reservation._enums import Purpose
 from ..reservation._partial_ends import has_only_gateways_left, list_lapsed_gateways
 from ..reservation._quorum import can_extend, quorum
+from ..reservation._state import QueueRow, ReservationState, Transition, is_deletion, with_fields
 from ..reservation._suspensions import explain_barred_extension, list_hosts
-from ..reservation._terms import Answer, Request
+from ..reservation._terms import Approval, ExtensionRequest
 from . import _events as events
 from ._refusals import check_signer, make_conflict
 
 # Conditions
 
 
-def is_requested(case: Case, event: events.Answered, now: int) -> bool:
+def is_requested(case: ReservationState, event: events.Answered, now: int) -> bool:
     """The customer requests an extension, and has not signed the deletion."""
     if event.answer.number != len(case.terms.requests) + 1:
         return False
@@ -41,15 +41,15 @@ def is_requested(case: Case, event: events.Answered, now: int) -> bool:
         )
     if case.terms.suspended and event.until <= now:
         raise make_conflict(case, f"would stay expired: an extension counts from its old end, {moment(earliest)}")
-    keeps_data = case.terms.grace or any(until > now for until in case.terms.kept.values())
-    if earliest <= now and not keeps_data and not quorum(case.with_terms(agreed=()), Purpose.extend).reached:
+    keeps_data = case.terms.grace or any(until > now for until in case.terms.kept_until.values())
+    if earliest <= now and not keeps_data and not quorum(case.with_terms(approvals=()), Purpose.extend).reached:
         raise make_conflict(case, "would end at once: it only runs on for the request that its co-signers agreed to")
     return True
 
 
-def _refuse_barred_request(case: Case, until: int) -> None:
+def _refuse_barred_request(case: ReservationState, until: int) -> None:
     """Refuse an extension that no container or volume could get. The farmer of a gateway holds up nothing."""
-    if not (case.terms.suspensions or case.terms.pauses or case.terms.refusing):
+    if not (case.terms.suspensions or case.terms.pauses or case.terms.refusing_nodes):
         return
     running = set(case.running_farmers())
     farmers = running.intersection(map(case.owner_of, list_hosts(case))) or running
@@ -60,7 +60,7 @@ def _refuse_barred_request(case: Case, until: int) -> None:
         raise Conflict(message, next_step=f"move {number} --node NODE")
 
 
-def is_approved(case: Case, event: events.Answered, _now: int) -> bool:
+def is_approved(case: ReservationState, event: events.Answered, _now: int) -> bool:
     """A co-signer approves the latest extension, and has not signed the deletion."""
     requests = case.terms.requests
     if event.answer.number != len(requests):
@@ -71,7 +71,7 @@ def is_approved(case: Case, event: events.Answered, _now: int) -> bool:
     return True
 
 
-def is_paid(case: Case, event: events.Answered, _now: int) -> bool:
+def is_paid(case: ReservationState, event: events.Answered, _now: int) -> bool:
     """Enough co-signers approved, and a farmer confirms the payment."""
     check_signer(case, event)
     _refuse_barred_payment(case, event)
@@ -83,7 +83,7 @@ def is_paid(case: Case, event: events.Answered, _now: int) -> bool:
     return True
 
 
-def _refuse_barred_payment(case: Case, event: events.Answered) -> None:
+def _refuse_barred_payment(case: ReservationState, event: events.Answered) -> None:
     """Refuse to confirm an extension that cannot count now, but would if its farmer changed her mind."""
     farmer = event.answer.tid
     is_open = event.answer.number == len(case.terms.requests) and case.end_of(farmer) < event.until
@@ -93,13 +93,13 @@ def _refuse_barred_payment(case: Case, event: events.Answered) -> None:
         raise make_conflict(case, f"cannot be extended, as {reason}; {advice}")
 
 
-def is_declined(case: Case, event: events.Answered, _now: int) -> bool:
+def is_declined(case: ReservationState, event: events.Answered, _now: int) -> bool:
     """A farmer declines the latest extension, and has not confirmed its payment."""
     check_signer(case, event)
     return _is_asked(case, event.answer)
 
 
-def _is_asked(case: Case, answer: Answer) -> bool:
+def _is_asked(case: ReservationState, answer: Approval) -> bool:
     """Return whether an answer is to the latest request, from a farmer who has not confirmed it yet.
 
     A farmer who declined can still confirm it, unless the reservation has grown since.
@@ -116,12 +116,12 @@ def _is_asked(case: Case, answer: Answer) -> bool:
     return answer.tid in quorum(case, Purpose.extend_paid).missing
 
 
-def is_payment_awaited(case: Case) -> bool:
+def is_payment_awaited(case: ReservationState) -> bool:
     """Return whether an extension waits for a farmer whose part still runs. A lapsed gateway holds up nothing."""
-    return any(farmer not in case.terms.stopped for farmer in quorum(case, Purpose.extend_paid).missing)
+    return any(farmer not in case.terms.stop_times for farmer in quorum(case, Purpose.extend_paid).missing)
 
 
-def _has_grown(case: Case) -> bool:
+def _has_grown(case: ReservationState) -> bool:
     """Return whether a reservation needs more capacity than its latest request was priced for, or soon will."""
     if case.terms.changes is None:
         return False
@@ -136,38 +136,38 @@ def _has_grown(case: Case) -> bool:
 # Effects
 
 
-def record_request(case: Case, event: events.Answered, _now: int) -> Step:
+def record_request(case: ReservationState, event: events.Answered, _now: int) -> Transition:
     """Record the request; drop the answers to earlier ones, and a waiting revision that adds capacity."""
     answer = event.answer
     lost = tuple(sorted(case.lost_nodes()))
-    request = Request(event.until, answer.signature, answer.epoch, lost, compute_current_shares(case))
-    after = case.with_terms(requests=(*case.terms.requests, request), agreed=(), declined=())
+    request = ExtensionRequest(event.until, answer.signature, answer.epoch, lost, compute_current_shares(case))
+    after = case.with_terms(requests=(*case.terms.requests, request), approvals=(), declined=())
     if case.terms.renewal:
         after = after.with_terms(renewal=with_fields(case.terms.renewal, deferred=0, refusal=""))
     if case.proposal and is_payment_awaited(after) and is_larger(case, case.proposal):
-        return Step(with_fields(after, proposal=None))
-    return Step(after)
+        return Transition(with_fields(after, proposal=None))
+    return Transition(after)
 
 
-def count_approval(case: Case, event: events.Answered, _now: int) -> Step:
+def count_approval(case: ReservationState, event: events.Answered, _now: int) -> Transition:
     """Count the signature."""
-    return Step(case.with_terms(agreed=(*case.terms.agreed, event.answer)))
+    return Transition(case.with_terms(approvals=(*case.terms.approvals, event.answer)))
 
 
-def move_end(case: Case, event: events.Answered, _now: int) -> Step:
+def move_end(case: ReservationState, event: events.Answered, _now: int) -> Transition:
     """Apply the new end to the farmer's nodes, and release the spare capacity there; queue a lapsed gateway again."""
     paid = case.with_terms(paid=(*case.terms.paid, event.answer))
-    return Step(apply_extension(paid, event.answer.tid), enqueue=list_lapsed_rows(case, event.answer.tid))
+    return Transition(apply_extension(paid, event.answer.tid), enqueue=list_lapsed_rows(case, event.answer.tid))
 
 
-def list_lapsed_rows(case: Case, farmer: int) -> tuple[QueueRow, ...]:
+def list_lapsed_rows(case: ReservationState, farmer: int) -> tuple[QueueRow, ...]:
     """Return the workloads that a farmer's extension brings back; none unless her gateway has lapsed."""
     if farmer not in list_lapsed_gateways(case):
         return ()
     return tuple([placement.row for placement in case.placements if case.owner_of(placement.node_id) == farmer])
 
 
-def apply_extension(case: Case, farmer: int) -> Case:
+def apply_extension(case: ReservationState, farmer: int) -> ReservationState:
     """Return a case whose latest request applies to a farmer's nodes, with the capacity that it was priced for."""
     request = case.terms.requests[-1]
     changes = case.terms.changes
@@ -180,14 +180,14 @@ def apply_extension(case: Case, farmer: int) -> Case:
     return after.changed(confirmed={**changes.confirmed, **kept})
 
 
-def _revive_gateway(case: Case, farmer: int) -> Case:
+def _revive_gateway(case: ReservationState, farmer: int) -> ReservationState:
     """Return a case in which a lapsed gateway has to run again."""
-    stopped = {other: since for other, since in case.terms.stopped.items() if other != farmer}
+    stopped = {other: since for other, since in case.terms.stop_times.items() if other != farmer}
     delays = {other: seconds for other, seconds in case.terms.grace_delays.items() if other != farmer}
-    return rerun_nodes(case, case.nodes_of(farmer)).with_terms(stopped=stopped, grace_delays=delays)
+    return rerun_nodes(case, case.nodes_of(farmer)).with_terms(stop_times=stopped, grace_delays=delays)
 
 
-def rerun_nodes(case: Case, nodes: set[str]) -> Case:
+def rerun_nodes(case: ReservationState, nodes: set[str]) -> ReservationState:
     """Return a case in which nodes run again what they were told to delete. As in a retry, they finish that first."""
     undeleted = [placement.row for placement in case.not_yet_deleted() if placement.node_id in nodes]
     results = {

@@ -9,11 +9,11 @@ from ...models.documents import Container, Workload
 from ...schema import NOT_SET, Schema, to_dict
 from ...schema import SECRET_FIELDS as SECRETS
 from ..hosting._sites import build_routes
-from ..reservation._case import Case, WorkloadRef, with_fields, workloads_of
 from ..reservation._enums import NextAction, WorkloadKind
 from ..reservation._formats import format_gwid, read_local_id
 from ..reservation._reports import hide_logs
 from ..reservation._resources import container_resources
+from ..reservation._state import ReservationState, WorkloadRef, with_fields, workloads_of
 
 _START_ORDER = ("network", "zdb", "volume", "container", "kubernetes")
 """The order in which a node starts the workloads of a reservation: those that others need come first."""
@@ -25,7 +25,7 @@ _Hosts = dict[frozenset[str], dict[str, list[str]]]
 """The results of `_collect_hosts` for one reservation, by networks. Most containers are in the same ones."""
 
 
-def hand_out(case: Case, node_id: str, workload_schema: Schema) -> list[Workload]:
+def hand_out(case: ReservationState, node_id: str, workload_schema: Schema) -> list[Workload]:
     """Return the workloads of a reservation that a node has to run or delete, sorted by `turn_of`.
 
     Running workloads get a duration of ten years, because only the manager ends a workload.
@@ -49,7 +49,7 @@ def turn_of(workload: Workload) -> int:
     return -1 - rank if workload.to_delete else rank
 
 
-def envelope(case: Case, workload_id: int, workload_schema: Schema, *, node_id: str = "") -> Workload:
+def envelope(case: ReservationState, workload_id: int, workload_schema: Schema, *, node_id: str = "") -> Workload:
     """Return one workload of a reservation, in any state. A network names the node that it is for.
 
     Raises:
@@ -62,7 +62,13 @@ def envelope(case: Case, workload_id: int, workload_schema: Schema, *, node_id: 
 
 
 def _build_envelope(
-    case: Case, ref: WorkloadRef, node_id: str, workload_schema: Schema, hosts: _Hosts, *, is_polled: bool = False
+    case: ReservationState,
+    ref: WorkloadRef,
+    node_id: str,
+    workload_schema: Schema,
+    hosts: _Hosts,
+    *,
+    is_polled: bool = False,
 ) -> Workload:
     """Wrap a workload in the envelope that nodes get. An empty ``node_id`` stands for all its nodes."""
     reservation = case.reservation
@@ -86,7 +92,7 @@ def _build_envelope(
     )
 
 
-def _build_content(case: Case, ref: WorkloadRef, node_id: str, hosts: _Hosts) -> dict[str, Any]:
+def _build_content(case: ReservationState, ref: WorkloadRef, node_id: str, hosts: _Hosts) -> dict[str, Any]:
     """Return the ``content`` of an envelope: the workload as plain data, with its options and its revision."""
     content: dict[str, Any] = to_dict(ref.workload)
     content["reservation_id"] = case.reservation.id
@@ -106,7 +112,7 @@ def _build_content(case: Case, ref: WorkloadRef, node_id: str, hosts: _Hosts) ->
     return content
 
 
-def _complete_network(content: dict[str, Any], case: Case, ref: WorkloadRef, node_id: str) -> None:
+def _complete_network(content: dict[str, Any], case: ReservationState, ref: WorkloadRef, node_id: str) -> None:
     """Add to the content of a network the node that it is for, and the names that this node publishes."""
     if not node_id and len(ref.node_ids) == 1:
         node_id = ref.node_ids[0]
@@ -117,7 +123,7 @@ def _complete_network(content: dict[str, Any], case: Case, ref: WorkloadRef, nod
         content["publish"] = msgspec.to_builtins(published)
 
 
-def _complete_container(content: dict[str, Any], case: Case, container: Container, hosts: _Hosts) -> None:
+def _complete_container(content: dict[str, Any], case: ReservationState, container: Container, hosts: _Hosts) -> None:
     """Add hosts to the content of a container, and resolve what nodes cannot: unset amounts, and ids such as ``-3``."""
     capacity = content["capacity"]
     defaults = container_resources(capacity)._asdict()
@@ -138,7 +144,7 @@ def _complete_container(content: dict[str, Any], case: Case, container: Containe
         content["hosts"] = dict(hosts[networks])
 
 
-def _collect_hosts(case: Case, networks: frozenset[str]) -> dict[str, list[str]]:
+def _collect_hosts(case: ReservationState, networks: frozenset[str]) -> dict[str, list[str]]:
     """Return the names of the containers in some networks, by their addresses there."""
     names = {
         options.workload_id: (options.name, *options.aliases) if options.name else options.aliases

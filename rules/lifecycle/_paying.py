@@ -7,10 +7,10 @@ from ...common.words import brief
 from ..money._bills import MAX_WAIT
 from ..money._due import awaited_farmers
 from ..money._refunds import describe_debt, list_repayments, refunds_of, waive_refund
-from ..reservation._case import Case, Step, find_growth, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
-from ..reservation._terms import Acceptance
+from ..reservation._state import ReservationState, Transition, find_growth, with_fields
+from ..reservation._terms import AutoAcceptance
 from . import _events as events
 from ._accept_rules import add_acceptance
 from ._ending import drop_lost_nodes
@@ -21,35 +21,35 @@ from ._renewing import add_default_renewal
 # Conditions
 
 
-def is_awaited(case: Case, event: events.Accepted, _now: int) -> bool:
+def is_awaited(case: ReservationState, event: events.Accepted, _now: int) -> bool:
     """The reservation waits for this farmer, whose rule accepts it."""
     return (event.acceptance.tid, event.acceptance.number) in awaited_farmers(case)
 
 
-def is_credit_drawn(_case: Case, event: events.Accepted, _now: int) -> bool:
+def is_credit_drawn(_case: ReservationState, event: events.Accepted, _now: int) -> bool:
     """The customer's balance covers what a rule started on credit."""
     return isinstance(event, events.CreditDrawn)
 
 
-def is_credit_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
+def is_credit_payment(case: ReservationState, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
     """A farmer confirms a payment for what a rule started on credit."""
     accepted = [(acceptance.tid, acceptance.number) for acceptance in case.terms.accepted]
     return (event.answer.tid, event.answer.number) in accepted and quorum(case, Purpose.farmer).reached
 
 
-def is_late_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
+def is_late_payment(case: ReservationState, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
     """A farmer confirms a payment that no longer counts."""
     check_signer(case, event)
     return True
 
 
-def is_declined(case: Case, event: events.Answered | events.RevisionAnswered, _now: int) -> bool:
+def is_declined(case: ReservationState, event: events.Answered | events.RevisionAnswered, _now: int) -> bool:
     """A farmer declines the reservation."""
     check_signer(case, event)
     return event.answer.number == 0
 
 
-def is_refund_due(case: Case, event: events.PaymentReturned, now: int) -> bool:
+def is_refund_due(case: ReservationState, event: events.PaymentReturned, now: int) -> bool:
     """The farmer was paid for time that did not run."""
     if not list_repayments(case, event.farmer_tid, now):
         raise make_conflict(case, f"has no payment that threebot {event.farmer_tid} has to return")
@@ -59,7 +59,7 @@ def is_refund_due(case: Case, event: events.PaymentReturned, now: int) -> bool:
     return True
 
 
-def has_hold_expired(case: Case, _event: object, now: int) -> bool:
+def has_hold_expired(case: ReservationState, _event: object, now: int) -> bool:
     """The reservation has been unpaid for `unpaid_hold`, seven days by default."""
     return case.holds and 0 < case.terms.holds_until <= now
 
@@ -67,69 +67,69 @@ def has_hold_expired(case: Case, _event: object, now: int) -> bool:
 # Effects
 
 
-def deploy_workloads(case: Case, event: events.FarmerSigned | events.Accepted, now: int) -> Step:
+def deploy_workloads(case: ReservationState, event: events.FarmerSigned | events.Accepted, now: int) -> Transition:
     """Queue every workload; if the reservation has a price and waited for over an hour, move its end by that time."""
     case = add_waiting_time(case, events.compute_price_time(event, now, case.terms.lag))
-    return Step(case, enqueue=tuple([placement.row for placement in case.placements]))
+    return Transition(case, enqueue=tuple([placement.row for placement in case.placements]))
 
 
-def add_waiting_time(case: Case, deployed: int) -> Case:
+def add_waiting_time(case: ReservationState, deployed: int) -> ReservationState:
     """Return a case whose paid time counts from its deployment."""
-    waited = deployed - (case.terms.priced or case.reservation.epoch)
+    waited = deployed - (case.terms.priced_from or case.reservation.epoch)
     return case.with_terms(delay=waited) if case.terms.prices and waited > MAX_WAIT else case
 
 
-def record_acceptance(case: Case, event: events.Accepted, _now: int) -> Step:
+def record_acceptance(case: ReservationState, event: events.Accepted, _now: int) -> Transition:
     """Record that the farmer need not sign; an extension applies to the farmer's nodes at once."""
     accepted = add_acceptance(case, event.acceptance)
     if not case.growth:
         accepted = add_default_renewal(accepted, event.acceptance)
-    return Step(accepted, enqueue=list_lapsed_rows(case, event.acceptance.tid))
+    return Transition(accepted, enqueue=list_lapsed_rows(case, event.acceptance.tid))
 
 
-def draw_credit(case: Case, event: events.CreditDrawn, _now: int) -> Step:
+def draw_credit(case: ReservationState, event: events.CreditDrawn, _now: int) -> Transition:
     """Draw that payment from the balance."""
     new = event.acceptance
 
-    def replace(accepted: tuple[Acceptance, ...]) -> tuple[Acceptance, ...]:
+    def replace(accepted: tuple[AutoAcceptance, ...]) -> tuple[AutoAcceptance, ...]:
         return tuple([new if (old.tid, old.number) == (new.tid, new.number) else old for old in accepted])
 
     if growth := find_growth(case, event.revision):
         drawn = with_fields(growth, accepted=replace(growth.accepted))
-        return Step(case.changed(growths=tuple([drawn if old is growth else old for old in case.growths])))
-    return Step(add_default_renewal(case.with_terms(accepted=replace(case.terms.accepted)), new))
+        return Transition(case.changed(growths=tuple([drawn if old is growth else old for old in case.growths])))
+    return Transition(add_default_renewal(case.with_terms(accepted=replace(case.terms.accepted)), new))
 
 
-def settle_credit(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
+def settle_credit(case: ReservationState, event: events.Answered | events.FarmerSigned, _now: int) -> Transition:
     """Record the payment, less what would be refunded."""
     if isinstance(event, events.FarmerSigned):
         signatures = [*case.reservation.signatures_farmer, with_fields(event.entry, tid=event.tid)]
         paid = case.with_reservation(with_fields(case.reservation, signatures_farmer=signatures))
     else:
         paid = case.with_terms(paid=(*case.terms.paid, event.answer))
-    return Step(waive_refund(paid, event.answer.tid, event.answer.number))
+    return Transition(waive_refund(paid, event.answer.tid, event.answer.number))
 
 
-def record_late_payment(case: Case, event: events.Answered | events.FarmerSigned, _now: int) -> Step:
+def record_late_payment(case: ReservationState, event: events.Answered | events.FarmerSigned, _now: int) -> Transition:
     """Record the payment, which has to be refunded."""
-    return Step(case.with_terms(paid=(*case.terms.paid, with_fields(event.answer, is_late=True))))
+    return Transition(case.with_terms(paid=(*case.terms.paid, with_fields(event.answer, is_late=True))))
 
 
-def record_decline(case: Case, event: events.Answered, _now: int) -> Step:
+def record_decline(case: ReservationState, event: events.Answered, _now: int) -> Transition:
     """Record that the farmer declined, and why."""
-    return Step(case.with_terms(declined=(*case.terms.declined, event.answer)))
+    return Transition(case.with_terms(declined=(*case.terms.declined, event.answer)))
 
 
-def record_refund(case: Case, event: events.PaymentReturned, now: int) -> Step:
+def record_refund(case: ReservationState, event: events.PaymentReturned, now: int) -> Transition:
     """Record that the customer confirmed a refund, and delete the workloads on the farmer's lost nodes."""
     farmer = event.farmer_tid
     repayments = list_repayments(case, farmer, event.epoch or now)
     after = case.with_terms(repaid=(*case.terms.repaid, *repayments))
     if case.state is NextAction.deploy and farmer in case.running_farmers():
         return drop_lost_nodes(after, farmer, now)
-    return Step(after)
+    return Transition(after)
 
 
-def release_hold(case: Case, _event: object, _now: int) -> Step:
+def release_hold(case: ReservationState, _event: object, _now: int) -> Transition:
     """Release the capacity, names and ports of the reservation."""
-    return Step(case.with_terms(is_released=True))
+    return Transition(case.with_terms(is_released=True))

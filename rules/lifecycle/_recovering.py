@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from ...common.words import DAY
-from ..reservation._case import ANSWER_TIME, Case, QueueRow, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
-from ..reservation._terms import Acceptance, Stamp
+from ..reservation._state import ANSWER_TIME, QueueRow, ReservationState, with_fields
+from ..reservation._terms import AutoAcceptance, WorkloadVersion
 from . import _events as events
 from ._accept_rules import ACCEPTED_AT_RECOVERY, add_acceptance
 from ._expiring import compute_deletion_time
@@ -20,28 +20,28 @@ INVENTORY_FEATURE = "inventory"
 """The feature of a node that reports its reservations."""
 
 
-def postpone_due_deletions(case: Case, now: int) -> Case:
+def postpone_due_deletions(case: ReservationState, now: int) -> ReservationState:
     """Return a case whose due deletions wait for another day, as it may have been extended since the backup."""
     if case.state is not NextAction.deploy:
         return case
     due = [farmer for farmer in case.running_farmers() if compute_deletion_time(case, farmer) <= now]
     if not due:
         return case
-    return case.with_terms(kept={**case.terms.kept, **dict.fromkeys(due, now + DAY)})
+    return case.with_terms(kept_until={**case.terms.kept_until, **dict.fromkeys(due, now + DAY)})
 
 
-def give_notice(case: Case, now: int) -> Case:
+def give_notice(case: ReservationState, now: int) -> ReservationState:
     """Return a case whose data stays until its customer can have repeated an extension that the store has lost."""
     if case.state is not NextAction.deploy or not (case.terms.grace or case.terms.suspended):
         return case
     early = [farmer for farmer in case.running_farmers() if compute_deletion_time(case, farmer) < now + ANSWER_TIME]
-    return case.with_terms(kept={**case.terms.kept, **dict.fromkeys(early, now + ANSWER_TIME)})
+    return case.with_terms(kept_until={**case.terms.kept_until, **dict.fromkeys(early, now + ANSWER_TIME)})
 
 
-def recover_deployment(case: Case, customer_signature: str, now: int) -> Case:
+def recover_deployment(case: ReservationState, customer_signature: str, now: int) -> ReservationState:
     """Return a case as deployed, because its nodes run it. It is on credit until its farmers confirm the payment."""
     for farmer in quorum(case, Purpose.farmer).missing:
-        case = add_acceptance(case, Acceptance(farmer, 0, ACCEPTED_AT_RECOVERY, now))
+        case = add_acceptance(case, AutoAcceptance(farmer, 0, ACCEPTED_AT_RECOVERY, now))
     states: Any = type(case.reservation.next_action)  # the enumeration of the reservation's model
     deployed = with_fields(
         case.reservation, next_action=states(NextAction.deploy), customer_signature=customer_signature
@@ -49,7 +49,9 @@ def recover_deployment(case: Case, customer_signature: str, now: int) -> Case:
     return case.with_reservation(deployed)
 
 
-def recover_revision(case: Case, event: events.Proposed, stamps: Mapping[QueueRow, Stamp]) -> Case:
+def recover_revision(
+    case: ReservationState, event: events.Proposed, stamps: Mapping[QueueRow, WorkloadVersion]
+) -> ReservationState:
     """Return a case with the revision that its nodes have. The capacity that it adds is on credit.
 
     ``stamps`` are the versions of the workloads on the nodes. They are kept, so that nothing restarts.
@@ -59,7 +61,7 @@ def recover_revision(case: Case, event: events.Proposed, stamps: Mapping[QueueRo
     if case.proposal is None or case.proposal.digest != event.proposal.digest:
         case = record_proposal(case, event, since).case
     for farmer in quorum(case, Purpose.change_paid).missing:
-        case = add_acceptance(case, Acceptance(farmer, 0, ACCEPTED_AT_RECOVERY, since))
+        case = add_acceptance(case, AutoAcceptance(farmer, 0, ACCEPTED_AT_RECOVERY, since))
     case = apply_revision(case, event, since).case
     rows = {placement.row for placement in case.placements}
     own_stamps = {row: stamp for row, stamp in stamps.items() if row in rows}

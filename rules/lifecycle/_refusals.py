@@ -1,15 +1,17 @@
 """The refusals that all rows of the table of states have in common."""
 
 from ...errors import Conflict, PermissionDenied
-from ..reservation._case import Case
 from ..reservation._enums import Purpose
 from ..reservation._quorum import quorum, signers_of
+from ..reservation._state import ReservationState
 from ..reservation._suspensions import list_open_suspensions
 from . import _events as events
 
 
 def check_signer(
-    case: Case, event: events.Signed | events.Answered | events.RevisionAnswered, allowed: tuple[int, ...] = ()
+    case: ReservationState,
+    event: events.Signed | events.Answered | events.RevisionAnswered,
+    allowed: tuple[int, ...] = (),
 ) -> None:
     """Refuse a signer who is not ``allowed`` (by default, not listed), or who extends after signing the deletion."""
     tid = event.answer.tid
@@ -24,13 +26,13 @@ def check_signer(
         raise make_conflict(case, f"is to be deleted, as threebot {tid} signed, who cannot ask for a later end as well")
 
 
-def make_conflict(case: Case, reason: str) -> Conflict:
+def make_conflict(case: ReservationState, reason: str) -> Conflict:
     """Return the error for an event that comes at the wrong time."""
     reservation_id = case.reservation.id
     return Conflict(f"reservation {reservation_id} {reason}", next_step=f"reservation get {reservation_id}")
 
 
-def refuse_suspended(case: Case) -> Conflict:
+def refuse_suspended(case: ReservationState) -> Conflict:
     """Return the error for a change of something that is in its grace period, or was suspended."""
     number = case.reservation.id
     if list_open_suspensions(case) and any(options.backup for options in case.options):

@@ -5,15 +5,15 @@ The first lines of the docstrings are printed on the page ``docs/reference/state
 
 from ...common.words import brief
 from ...errors import Conflict
-from ..reservation._case import Case, Placement, Step
 from ..reservation._enums import WorkloadKind
 from ..reservation._formats import format_gwid
 from ..reservation._reports import read_served_urls, report_of
+from ..reservation._state import Placement, ReservationState, Transition
 from . import _events as events
 from ._refusals import make_conflict, refuse_suspended
 
 
-def can_retry(case: Case, event: events.Retried, _now: int) -> bool:
+def can_retry(case: ReservationState, event: events.Retried, _now: int) -> bool:
     """The workload failed, and no data would be lost, or the customer accepts the loss."""
     gwid = format_gwid(case.reservation.id, event.workload_id)
     failed = _find_failures(case, event.workload_id)
@@ -33,35 +33,35 @@ def can_retry(case: Case, event: events.Retried, _now: int) -> bool:
     return True
 
 
-def queue_deletion(case: Case, event: events.Retried, _now: int) -> Step:
+def queue_deletion(case: ReservationState, event: events.Retried, _now: int) -> Transition:
     """Queue the deletion of the workload, and of the containers that use it."""
     failed = _find_failures(case, event.workload_id)
     rows = tuple([placement.row for placement in (*failed, *_find_dependents(case, failed))])
     retries = tuple(dict.fromkeys((*case.terms.retries, *rows)))
-    return Step(case.with_terms(retries=retries), enqueue=rows)
+    return Transition(case.with_terms(retries=retries), enqueue=rows)
 
 
-def queue_rerun(case: Case, event: events.Reported, _now: int) -> Step:
+def queue_rerun(case: ReservationState, event: events.Reported, _now: int) -> Transition:
     """Drop the result of the workload, and queue it to run."""
     row = (event.node_id, event.workload_id)
     gwid = format_gwid(case.reservation.id, event.workload_id)
     retries = tuple([retry for retry in case.terms.retries if retry != row])
     results = {key: result for key, result in case.results().items() if key != (gwid, event.node_id)}
-    return Step(case.with_results(results).with_terms(retries=retries), enqueue=(row,))
+    return Transition(case.with_results(results).with_terms(retries=retries), enqueue=(row,))
 
 
-def is_being_retried(case: Case, workload_id: int) -> bool:
+def is_being_retried(case: ReservationState, workload_id: int) -> bool:
     """Return whether a retry is under way on all nodes on which a workload failed."""
     retried_ids = {retried_id for _, retried_id in case.terms.retries}
     return workload_id in retried_ids and not _find_failures(case, workload_id)
 
 
-def _find_failures(case: Case, workload_id: int) -> list[Placement]:
+def _find_failures(case: ReservationState, workload_id: int) -> list[Placement]:
     """Return the placements of a workload that failed, and can be retried."""
     return [placement for placement in case.failed() if placement.workload_id == workload_id]
 
 
-def _describe_data_loss(case: Case, failed: list[Placement]) -> str:
+def _describe_data_loss(case: ReservationState, failed: list[Placement]) -> str:
     """Return a message about the data that a retry would delete; empty for none."""
     gwid = format_gwid(case.reservation.id, failed[0].workload_id)
     if failed[0].kind in (WorkloadKind.volume, WorkloadKind.zdb):
@@ -79,7 +79,7 @@ def _describe_data_loss(case: Case, failed: list[Placement]) -> str:
     return ""
 
 
-def _find_dependents(case: Case, failed: list[Placement]) -> list[Placement]:
+def _find_dependents(case: ReservationState, failed: list[Placement]) -> list[Placement]:
     """Return the containers on the same node that mount a failed volume, or are in a failed network."""
     data = case.reservation.data_reservation
     nodes = {placement.node_id for placement in failed}

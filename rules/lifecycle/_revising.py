@@ -11,12 +11,20 @@ from ..hosting._plan import check_plan, find_highest_id, plan_of
 from ..hosting._signed_text import digest_of
 from ..money._refunds import waive_refund
 from ..money._shares import add_shares, compute_initial_rates, compute_initial_shares, is_larger, price_growth
-from ..reservation._case import Case, Proposal, QueueRow, Step, find_growth, placements_of, with_fields
 from ..reservation._enums import Purpose
 from ..reservation._formats import format_gwid
 from ..reservation._quorum import quorum, signers_of
+from ..reservation._state import (
+    PendingRevision,
+    QueueRow,
+    ReservationState,
+    Transition,
+    find_growth,
+    placements_of,
+    with_fields,
+)
 from ..reservation._suspensions import is_wholly_suspended
-from ..reservation._terms import Changes, Growth, Stamp
+from ..reservation._terms import CapacityIncrease, RevisionSummary, WorkloadVersion
 from . import _events as events
 from ._extending import is_payment_awaited
 from ._refusals import check_signer, make_conflict, refuse_suspended
@@ -27,7 +35,7 @@ _MAX_UNPAID = 16  # growths that never took effect are kept, in case their payme
 # Conditions
 
 
-def is_next_revision(case: Case, event: events.Proposed, now: int) -> bool:
+def is_next_revision(case: ReservationState, event: events.Proposed, now: int) -> bool:
     """The customer signs the successor of the current revision; it cannot grow while an extension waits."""
     changes = get_changes(case)
     proposal = event.proposal
@@ -47,14 +55,14 @@ def is_next_revision(case: Case, event: events.Proposed, now: int) -> bool:
     return True
 
 
-def is_approved(case: Case, event: events.RevisionAnswered, _now: int) -> bool:
+def is_approved(case: ReservationState, event: events.RevisionAnswered, _now: int) -> bool:
     """A signer of provisioning or of deletion approves the waiting revision."""
     check_signer(case, event)
     _check_waiting(case, event)
     return True
 
 
-def is_paid(case: Case, event: events.RevisionAnswered, _now: int) -> bool:
+def is_paid(case: ReservationState, event: events.RevisionAnswered, _now: int) -> bool:
     """Both quorums approved, and a farmer confirms the payment of the added capacity."""
     check_signer(case, event)
     growth = case.growth
@@ -66,7 +74,7 @@ def is_paid(case: Case, event: events.RevisionAnswered, _now: int) -> bool:
     return True
 
 
-def is_paid_later(case: Case, event: events.RevisionAnswered, _now: int) -> bool:
+def is_paid_later(case: ReservationState, event: events.RevisionAnswered, _now: int) -> bool:
     """A farmer confirms a payment for capacity that a rule has accepted, or that is no longer requested."""
     check_signer(case, event)
     growth = find_growth(case, event.answer.number)
@@ -77,7 +85,7 @@ def is_paid_later(case: Case, event: events.RevisionAnswered, _now: int) -> bool
     return True
 
 
-def is_declined(case: Case, event: events.Answered | events.RevisionAnswered, _now: int) -> bool:
+def is_declined(case: ReservationState, event: events.Answered | events.RevisionAnswered, _now: int) -> bool:
     """A farmer declines the capacity that the waiting revision adds."""
     if not isinstance(event, events.RevisionAnswered):
         return False
@@ -88,7 +96,7 @@ def is_declined(case: Case, event: events.Answered | events.RevisionAnswered, _n
     return True
 
 
-def is_signed(case: Case, _event: object, _now: int) -> bool:
+def is_signed(case: ReservationState, _event: object, _now: int) -> bool:
     """Everybody has signed the waiting revision, or it changes no workload."""
     if case.proposal is None:
         return False
@@ -98,13 +106,13 @@ def is_signed(case: Case, _event: object, _now: int) -> bool:
     return not plan_of(case, case.proposal)
 
 
-def is_removal(case: Case, event: events.Reported, _now: int) -> bool:
+def is_removal(case: ReservationState, event: events.Reported, _now: int) -> bool:
     """The node has deleted a workload that a revision removed."""
     case.check_placed(event.workload_id, event.node_id, path="node_id")
     return event.is_deletion and event.workload_id in case.removed
 
 
-def _check_proposal(case: Case, proposal: Proposal) -> None:
+def _check_proposal(case: ReservationState, proposal: PendingRevision) -> None:
     """Refuse a revision that cannot be carried out now.
 
     A stop always can: a lost node finds it if it returns, and an expired app stays stopped if it is extended.
@@ -125,7 +133,7 @@ def _check_proposal(case: Case, proposal: Proposal) -> None:
                 raise make_conflict(case, f"cannot change workload {gwid}: it is being deleted or retried")
 
 
-def _check_waiting(case: Case, event: events.RevisionAnswered) -> None:
+def _check_waiting(case: ReservationState, event: events.RevisionAnswered) -> None:
     """Refuse an answer to any revision but the one that waits for signatures."""
     if case.proposal is None or case.proposal.number != event.answer.number:
         waiting = f"revision {case.proposal.number} does" if case.proposal else "none does"
@@ -135,7 +143,7 @@ def _check_waiting(case: Case, event: events.RevisionAnswered) -> None:
 # Effects
 
 
-def record_proposal(case: Case, event: events.Proposed, now: int) -> Step:
+def record_proposal(case: ReservationState, event: events.Proposed, now: int) -> Transition:
     """Record the revision; it replaces a waiting one and its signatures, and if it grows, defers an unpaid renewal."""
     case = defer_renewal(case, event.proposal, now)
     changes = get_changes(case)
@@ -146,16 +154,16 @@ def record_proposal(case: Case, event: events.Proposed, now: int) -> Step:
         growths = (*growths, growth)
     changed = with_fields(changes, latest=proposal.number, growths=growths, declined=None)
     rates = case.terms.rates if case.terms.changes else compute_initial_rates(case)
-    return Step(with_fields(case.with_terms(changes=changed, rates=rates), proposal=proposal))
+    return Transition(with_fields(case.with_terms(changes=changed, rates=rates), proposal=proposal))
 
 
-def count_approval(case: Case, event: events.RevisionAnswered, _now: int) -> Step:
+def count_approval(case: ReservationState, event: events.RevisionAnswered, _now: int) -> Transition:
     """Count the signature."""
     agreed = case.proposal.agreed if case.proposal else ()
-    return Step(with_fields(case, proposal=with_fields(case.proposal, agreed=(*agreed, event.answer))))
+    return Transition(with_fields(case, proposal=with_fields(case.proposal, agreed=(*agreed, event.answer))))
 
 
-def record_payment(case: Case, event: events.RevisionAnswered, _now: int) -> Step:
+def record_payment(case: ReservationState, event: events.RevisionAnswered, _now: int) -> Transition:
     """Record the payment; if its revision never took effect, it has to be refunded."""
     answer = event.answer
     growths = [
@@ -166,26 +174,26 @@ def record_payment(case: Case, event: events.RevisionAnswered, _now: int) -> Ste
     growth = find_growth(case, answer.number)
     if growth and growth.since:  # it took effect on credit
         paid = waive_refund(paid, answer.tid, number=0, revision=answer.number)
-    return Step(paid)
+    return Transition(paid)
 
 
-def drop_proposal(case: Case, event: events.RevisionAnswered, _now: int) -> Step:
+def drop_proposal(case: ReservationState, event: events.RevisionAnswered, _now: int) -> Transition:
     """Drop the revision, and record why the farmer declined it."""
-    return Step(with_fields(case.changed(declined=event.answer), proposal=None))
+    return Transition(with_fields(case.changed(declined=event.answer), proposal=None))
 
 
-def apply_revision(case: Case, event: events.Event, now: int) -> Step:
+def apply_revision(case: ReservationState, event: events.ReservationEvent, now: int) -> Transition:
     """Put the revision into effect, and queue the workloads that it touches."""
     changes = get_changes(case)
     proposal = case.proposal
     growth = case.growth
     if proposal is None:
-        return Step(case)
+        return Transition(case)
     plan = plan_of(case, proposal)
     since = max(now, proposal.epoch, changes.since + 1)
     rows = tuple([row for difference in plan for row in difference.rows])
     stamps = {
-        row: Stamp(proposal.number, since)
+        row: WorkloadVersion(proposal.number, since)
         for difference in plan
         if difference.action != "remove"
         for row in difference.rows
@@ -206,10 +214,10 @@ def apply_revision(case: Case, event: events.Event, now: int) -> Step:
             confirmed=add_shares(changes.confirmed, growth.shares), growths=(*changes.growths[:-1], started)
         )
     progress = tuple([entry for entry in case.progress if (entry.node_id, entry.workload_id) not in rows])
-    return Step(with_fields(after, proposal=None, progress=progress), enqueue=rows)
+    return Transition(with_fields(after, proposal=None, progress=progress), enqueue=rows)
 
 
-def drop_workload(case: Case, event: events.Reported, _now: int) -> Step:
+def drop_workload(case: ReservationState, event: events.Reported, _now: int) -> Transition:
     """Drop the workload from the reservation and from the node's queue."""
     changes = get_changes(case)
     row: QueueRow = (event.node_id, event.workload_id)
@@ -217,20 +225,20 @@ def drop_workload(case: Case, event: events.Reported, _now: int) -> Step:
     stamps = {stamped: stamp for stamped, stamp in changes.stamps.items() if stamped != row}
     retries = tuple([retry for retry in case.terms.retries if retry != row])
     after = remove_workloads(case, {event.workload_id}).changed(removed=removed, stamps=stamps)
-    return Step(after.with_terms(retries=retries), dequeue=(row,))
+    return Transition(after.with_terms(retries=retries), dequeue=(row,))
 
 
 # Helpers
 
 
-def get_changes(case: Case) -> Changes:
-    """Return the `Changes` of a reservation; the initial ones if it has no revision."""
-    return case.terms.changes or Changes(
+def get_changes(case: ReservationState) -> RevisionSummary:
+    """Return the `RevisionSummary` of a reservation; the initial ones if it has no revision."""
+    return case.terms.changes or RevisionSummary(
         digest_of(case.reservation.json), find_highest_id(case), compute_initial_shares(case)
     )
 
 
-def is_repeated_revision(case: Case, event: events.Proposed | events.RevisionAnswered) -> bool:
+def is_repeated_revision(case: ReservationState, event: events.Proposed | events.RevisionAnswered) -> bool:
     """Return whether a reservation already has this revision, or this signature of one."""
     changes = case.terms.changes
     proposal = case.proposal
@@ -250,7 +258,7 @@ def is_repeated_revision(case: Case, event: events.Proposed | events.RevisionAns
     return number == changes.current and tid in signers_of(case, Purpose.change)
 
 
-def remove_workloads(case: Case, workload_ids: Collection[int]) -> Case:
+def remove_workloads(case: ReservationState, workload_ids: Collection[int]) -> ReservationState:
     """Return a case without some containers and volumes, and without their results, options and progress."""
     data = case.reservation.data_reservation
     remaining = with_fields(
@@ -270,7 +278,7 @@ def remove_workloads(case: Case, workload_ids: Collection[int]) -> Case:
     )
 
 
-def _replace_workloads(case: Case, proposal: Proposal, removed: tuple[int, ...]) -> Case:
+def _replace_workloads(case: ReservationState, proposal: PendingRevision, removed: tuple[int, ...]) -> ReservationState:
     """Return a case with the workloads of a revision, and with those that their nodes still have to delete."""
     old = case.reservation.data_reservation
     removed_containers = [container for container in old.containers if container.workload_id in removed]
@@ -287,7 +295,7 @@ def _replace_workloads(case: Case, proposal: Proposal, removed: tuple[int, ...])
     return revised.with_terms(sites=proposal.sites)
 
 
-def _drop_oldest_unpaid(growths: tuple[Growth, ...]) -> tuple[Growth, ...]:
+def _drop_oldest_unpaid(growths: tuple[CapacityIncrease, ...]) -> tuple[CapacityIncrease, ...]:
     """Drop the oldest growths that were never paid or in effect, so that one more stays within `_MAX_UNPAID`."""
     unpaid = [growth for growth in growths if not growth.since and not growth.paid]
     kept = _MAX_UNPAID - 1

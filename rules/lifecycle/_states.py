@@ -11,11 +11,11 @@ from typing import Any, cast
 import msgspec
 
 from ...errors import Conflict, PermissionDenied
-from ..reservation._case import Case, Placement, Step, with_fields
 from ..reservation._enums import CATEGORY_OF, NextAction, Purpose, ResultState, WorkloadKind
 from ..reservation._formats import format_gwid
 from ..reservation._quorum import quorum
 from ..reservation._reports import is_interim, read_since
+from ..reservation._state import Placement, ReservationState, Transition, with_fields
 from . import _backing_up as backups
 from . import _ending as ending
 from . import _events as events
@@ -28,37 +28,37 @@ from . import _revising as change
 from . import _suspending as suspend
 from ._refusals import check_signer
 
-type Condition = Callable[[Case, Any, int], bool]
+type Condition = Callable[[ReservationState, Any, int], bool]
 """Whether a row applies to a reservation, an event and the time; raises `PermissionDenied` if the caller may not."""
 
-type Effect = Callable[[Case, Any, int], Step]
+type Effect = Callable[[ReservationState, Any, int], Transition]
 """What a row changes besides the state, given the reservation, the event and the time."""
 
 
 # Conditions
 
 
-def is_unsigned(_case: Case, event: events.Registered, _now: int) -> bool:
+def is_unsigned(_case: ReservationState, event: events.Registered, _now: int) -> bool:
     """The reservation is valid, and lacks the customer's signature."""
     return not event.customer_signed
 
 
-def is_signed(_case: Case, event: events.Registered, _now: int) -> bool:
+def is_signed(_case: ReservationState, event: events.Registered, _now: int) -> bool:
     """The reservation is valid, and has the customer's signature."""
     return event.customer_signed
 
 
-def is_verified(_case: Case, _event: object, _now: int) -> bool:
+def is_verified(_case: ReservationState, _event: object, _now: int) -> bool:
     """The signature verifies, and the names and ports of the reservation's networks are still free."""
     return True  # the caller checks both, as they need keys and other reservations
 
 
-def is_operator_decision(_case: Case, _event: object, _now: int) -> bool:
+def is_operator_decision(_case: ReservationState, _event: object, _now: int) -> bool:
     """The operator decides."""
     return True
 
 
-def is_listed_signer(case: Case, event: events.Signed, _now: int) -> bool:
+def is_listed_signer(case: ReservationState, event: events.Signed, _now: int) -> bool:
     """The signer is listed."""
     reservation = case.reservation
     if event.purpose is Purpose.provision and not reservation.data_reservation.signing_request_provision.signers:
@@ -71,23 +71,23 @@ def is_listed_signer(case: Case, event: events.Signed, _now: int) -> bool:
     return True
 
 
-def has_provision_quorum(case: Case, _event: object, _now: int) -> bool:
+def has_provision_quorum(case: ReservationState, _event: object, _now: int) -> bool:
     """Enough have signed for provisioning."""
     return quorum(case, Purpose.provision).reached
 
 
-def has_farmer_quorum(case: Case, _event: object, _now: int) -> bool:
+def has_farmer_quorum(case: ReservationState, _event: object, _now: int) -> bool:
     """Every farmer has signed."""
     return quorum(case, Purpose.farmer).reached
 
 
-def has_delete_quorum(case: Case, _event: object, _now: int) -> bool:
+def has_delete_quorum(case: ReservationState, _event: object, _now: int) -> bool:
     """Enough have signed for deletion."""
     # Every event checks this, and most reservations have no signature to count.
     return bool(case.reservation.signatures_delete) and quorum(case, Purpose.delete).reached
 
 
-def is_current_result(case: Case, event: events.Reported, _now: int) -> bool:
+def is_current_result(case: ReservationState, event: events.Reported, _now: int) -> bool:
     """The node reports ok or error for the current version of a workload, and was not told to delete it."""
     if _is_deletion_report(case, event) or case.is_ending(event.node_id, event.workload_id):
         return False
@@ -95,22 +95,22 @@ def is_current_result(case: Case, event: events.Reported, _now: int) -> bool:
     return True
 
 
-def is_deletion_for_retry(case: Case, event: events.Reported, _now: int) -> bool:
+def is_deletion_for_retry(case: ReservationState, event: events.Reported, _now: int) -> bool:
     """The node has deleted a workload for a retry."""
     return _is_deletion_report(case, event) and (event.node_id, event.workload_id) in case.terms.retries
 
 
-def is_requested_deletion(case: Case, event: events.Reported, _now: int) -> bool:
+def is_requested_deletion(case: ReservationState, event: events.Reported, _now: int) -> bool:
     """The node has deleted a workload as told."""
     return _is_deletion_report(case, event) and case.is_ending(event.node_id, event.workload_id)
 
 
-def is_deletion_by_lost_node(case: Case, event: events.Reported, _now: int) -> bool:
+def is_deletion_by_lost_node(case: ReservationState, event: events.Reported, _now: int) -> bool:
     """A lost node has deleted a workload."""
-    return _is_deletion_report(case, event) and event.node_id in case.terms.lost
+    return _is_deletion_report(case, event) and event.node_id in case.terms.lost_nodes
 
 
-def is_unrequested_deletion(case: Case, event: events.Reported, _now: int) -> bool:
+def is_unrequested_deletion(case: ReservationState, event: events.Reported, _now: int) -> bool:
     """The node has deleted a workload without being told."""
     if not _is_deletion_report(case, event):
         return False
@@ -118,13 +118,13 @@ def is_unrequested_deletion(case: Case, event: events.Reported, _now: int) -> bo
     return True
 
 
-def _is_deletion_report(case: Case, event: events.Reported) -> bool:
+def _is_deletion_report(case: ReservationState, event: events.Reported) -> bool:
     """Return whether a workload's own node says that it is deleted; refuse other nodes."""
     case.check_placed(event.workload_id, event.node_id, path="node_id")
     return event.is_deletion
 
 
-def _check_version(case: Case, event: events.Reported) -> None:
+def _check_version(case: ReservationState, event: events.Reported) -> None:
     """Refuse a result that is about an earlier version of its workload: it would empty the queue."""
     stamp = case.stamp_of(event.node_id, event.workload_id)
     if is_interim(event.result, stamp):
@@ -135,22 +135,22 @@ def _check_version(case: Case, event: events.Reported) -> None:
         raise Conflict(message, path="result.data_json")
 
 
-def is_all_stopped(case: Case, _event: object, _now: int) -> bool:
+def is_all_stopped(case: ReservationState, _event: object, _now: int) -> bool:
     """Everything is to be deleted."""
     return not case.running_farmers()
 
 
-def is_all_deleted(case: Case, _event: object, _now: int) -> bool:
+def is_all_deleted(case: ReservationState, _event: object, _now: int) -> bool:
     """All nodes have deleted everything, or are lost."""
-    return all(placement.node_id in case.terms.lost for placement in case.not_yet_deleted())
+    return all(placement.node_id in case.terms.lost_nodes for placement in case.not_yet_deleted())
 
 
-def has_provisioning_expired(case: Case, _event: object, now: int) -> bool:
+def has_provisioning_expired(case: ReservationState, _event: object, now: int) -> bool:
     """`expiration_provisioning` has come."""
     return now >= case.reservation.data_reservation.expiration_provisioning
 
 
-def has_reservation_expired(case: Case, _event: object, now: int) -> bool:
+def has_reservation_expired(case: ReservationState, _event: object, now: int) -> bool:
     """`expiration_reservation` has come."""
     return now >= case.reservation.data_reservation.expiration_reservation
 
@@ -158,29 +158,29 @@ def has_reservation_expired(case: Case, _event: object, now: int) -> bool:
 # Effects
 
 
-def do_nothing(case: Case, _event: object, _now: int) -> Step:
-    # No docstring, so that `Row.besides` is empty.
-    return Step(case)
+def do_nothing(case: ReservationState, _event: object, _now: int) -> Transition:
+    # No docstring, so that `TransitionRow.besides` is empty.
+    return Transition(case)
 
 
-def record_signature(case: Case, event: events.CustomerSigned, _now: int) -> Step:
+def record_signature(case: ReservationState, event: events.CustomerSigned, _now: int) -> Transition:
     """Record the customer's signature."""
-    return Step(case.with_reservation(with_fields(case.reservation, customer_signature=event.signature)))
+    return Transition(case.with_reservation(with_fields(case.reservation, customer_signature=event.signature)))
 
 
-def count_signature(case: Case, event: events.Signed, _now: int) -> Step:
+def count_signature(case: ReservationState, event: events.Signed, _now: int) -> Transition:
     """Count the signature."""
     field = "signatures_" + event.purpose
     entries = [*getattr(case.reservation, field), with_fields(event.entry, tid=event.tid)]
-    return Step(case.with_reservation(with_fields(case.reservation, **{field: entries})))
+    return Transition(case.with_reservation(with_fields(case.reservation, **{field: entries})))
 
 
-def delete_all(case: Case, _event: object, now: int) -> Step:
+def delete_all(case: ReservationState, _event: object, now: int) -> Transition:
     """Queue the deletion of every workload."""
     return ending.stop_farmers(case, case.running_farmers(), now)
 
 
-def record_result(case: Case, event: events.Reported, _now: int, **changes: object) -> Step:
+def record_result(case: ReservationState, event: events.Reported, _now: int, **changes: object) -> Transition:
     """Record the result, and remove the workload from the node's queue."""
     kind = next(placement.kind for placement in case.placements if placement.workload_id == event.workload_id)
     gwid = format_gwid(case.reservation.id, event.workload_id)
@@ -190,7 +190,7 @@ def record_result(case: Case, event: events.Reported, _now: int, **changes: obje
     results = case.results() | {(gwid, event.node_id): result}
     row = (event.node_id, event.workload_id)
     if is_interim(result, case.stamp_of(*row)):
-        return Step(case.with_results(results))
+        return Transition(case.with_results(results))
     progress = tuple([entry for entry in case.progress if (entry.node_id, entry.workload_id) != row])
     after = with_fields(case.with_results(results), progress=progress)
     if case.terms.changes:
@@ -199,21 +199,21 @@ def record_result(case: Case, event: events.Reported, _now: int, **changes: obje
             after = after.changed(stamps={**case.terms.changes.stamps, row: stamp._replace(is_pending=False)})
     can_be_suspended = case.terms.grace or case.terms.suspensions
     if can_be_suspended and after.is_pending(Placement(event.workload_id, kind, event.node_id), result):
-        return Step(after, enqueue=(row,))  # it was suspended or resumed while the result was on its way
-    return Step(after, dequeue=(row,))
+        return Transition(after, enqueue=(row,))  # it was suspended or resumed while the result was on its way
+    return Transition(after, dequeue=(row,))
 
 
-def record_report(case: Case, event: events.ResultReported, now: int) -> Step:
+def record_report(case: ReservationState, event: events.ResultReported, now: int) -> Transition:
     """Record the result and the snapshots that it lists, and remove the workload from the node's queue."""
     return record_result(backups.keep_report(case, event, now), event, now)
 
 
-def mark_deleted(case: Case, event: events.Reported, now: int) -> Step:
+def mark_deleted(case: ReservationState, event: events.Reported, now: int) -> Transition:
     """Mark the workload as deleted, and remove it from the node's queue."""
     return record_result(case, event, now, state=type(event.result.state)(ResultState.deleted))
 
 
-def mark_failed(case: Case, event: events.Reported, now: int) -> Step:
+def mark_failed(case: ReservationState, event: events.Reported, now: int) -> Transition:
     """Mark the workload as failed, and remove it from the node's queue."""
     state = type(event.result.state)(ResultState.error)
     return record_result(case, event, now, state=state, message="its node deleted it without being told")
@@ -302,8 +302,8 @@ Trigger = StrEnum("Trigger", _TRIGGERS)  # type: ignore[misc]  # its members com
 Trigger.__doc__ = "The name of an event in the table of states; ``at once`` for rows that need none."
 
 
-class Row(msgspec.Struct, frozen=True):
-    """A line of the table for one of its states."""
+class TransitionRow(msgspec.Struct, frozen=True):
+    """A row of the table of states: what an event does to a reservation in one state."""
 
     state: NextAction | None  # where it starts; None for a reservation that is being registered
     trigger: Trigger  # the event, or ``at once``
@@ -328,7 +328,7 @@ def _read_summary(function: Callable[..., object]) -> str:
 
 
 TABLE = tuple(
-    Row(state, Trigger(trigger), when, cast("NextAction", state if target is SAME else target), does)
+    TransitionRow(state, Trigger(trigger), when, cast("NextAction", state if target is SAME else target), does)
     for states, triggers, when, target, does in _LINES
     for trigger in triggers.split(", ")
     for state in states
@@ -336,7 +336,7 @@ TABLE = tuple(
 """The table, with a row for each state."""
 
 
-def next_deadline(case: Case) -> int:
+def next_deadline(case: ReservationState) -> int:
     """Return the Unix time at which a reservation becomes invalid, or its first workloads are deleted; 0 for never."""
     data = case.reservation.data_reservation
     if case.state in EARLY:
@@ -346,12 +346,12 @@ def next_deadline(case: Case) -> int:
     return min([expiry.compute_deletion_time(case, farmer) for farmer in case.running_farmers()], default=0)
 
 
-def next_loss(case: Case) -> int:
+def next_loss(case: ReservationState) -> int:
     """Return the `next_deadline` of a reservation; if all of it has expired, that of its data, not of a gateway."""
     return expiry.compute_data_deadline(case) if case.has_expired else next_deadline(case)
 
 
-def next_stop(case: Case) -> int:
+def next_stop(case: ReservationState) -> int:
     """Return the `next_deadline` of a reservation, or when its containers are suspended if that comes first."""
     deadline = next_deadline(case)
     if case.terms.pauses and case.state is deploy:
@@ -362,7 +362,7 @@ def next_stop(case: Case) -> int:
     return min([deadline, *[expiry.compute_stop_time(case, farmer) for farmer in running]])
 
 
-def next_due(case: Case) -> int:
+def next_due(case: ReservationState) -> int:
     """Return the `next_stop` of a reservation, or its renewal or the end of its unpaid hold if that comes first."""
     deadline = next_stop(case)
     holds_until = case.terms.holds_until

@@ -7,11 +7,11 @@ import msgspec
 from ..hosting._uploads import needs_upload
 from ..money._due import is_free
 from ..money._refunds import refunds_of
-from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._partial_ends import has_only_gateways_left
 from ..reservation._quorum import quorum
 from ..reservation._reports import full_volumes, list_ending_certificates, list_taken_ports, reverted
+from ..reservation._state import ReservationState
 from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ._backing_up import compute_overdue_time, describe_long_pause, is_repository_damaged
 from ._renewing import is_renewal_planned
@@ -50,12 +50,12 @@ class Task(msgspec.Struct, frozen=True):
 
 
 def tasks_of(
-    case: Case, since: Callable[[], int] = lambda: 0, *, now: int = 0, is_replaced: bool = False
+    case: ReservationState, since: Callable[[], int] = lambda: 0, *, now: int = 0, is_replaced: bool = False
 ) -> tuple[Task, ...]:
     """Return who has to act next on a reservation, including everyone who can still sign.
 
     With ``now``, the customer of a reservation that ends soon, or whose backup is overdue, has a task, too.
-    She is not asked to extend one that ``is_replaced``.
+    Nobody is asked to extend one that ``is_replaced``.
 
     ``since`` returns when the reservation entered its state, in Unix time. It is called only if needed, and
     only for `Task.urgent_from`.
@@ -91,7 +91,7 @@ def ends_soon(customer_tid: int, epoch: int, end: int) -> Task:
     return Task(str(customer_tid), "end", end, end - _URGENT_WITHIN, begins=begins)
 
 
-def _list_end_tasks(case: Case, now: int) -> list[Task]:
+def _list_end_tasks(case: ReservationState, now: int) -> list[Task]:
     """Return the customer's task if a reservation ends soon, or is in its grace period."""
     customer_tid = case.reservation.customer_tid
     if list_expired_farmers(case) or is_wholly_suspended(case):
@@ -103,7 +103,7 @@ def _list_end_tasks(case: Case, now: int) -> list[Task]:
     return [ending] if ending.begins <= now else []
 
 
-def _list_backup_tasks(case: Case, now: int) -> list[Task]:
+def _list_backup_tasks(case: ReservationState, now: int) -> list[Task]:
     """Return the customer's tasks if her backups are damaged or overdue, or are about to fail."""
     customer = str(case.reservation.customer_tid)
     tasks = []
@@ -117,11 +117,11 @@ def _list_backup_tasks(case: Case, now: int) -> list[Task]:
     return tasks
 
 
-def _list_node_tasks(case: Case, since: Callable[[], int]) -> list[Task]:
+def _list_node_tasks(case: ReservationState, since: Callable[[], int]) -> list[Task]:
     """Return the tasks of the nodes that still have to run or delete a workload. ``since`` is as in `tasks_of`."""
     pending = []
     for placement, result in case.reports():
-        if case.is_pending(placement, result) and placement.node_id not in case.terms.lost:
+        if case.is_pending(placement, result) and placement.node_id not in case.terms.lost_nodes:
             call = "workload_deleted" if case.is_ending(*placement.row) else "set_workload_result"
             pending.append((placement.node_id, call))
     if not pending:
@@ -134,12 +134,12 @@ def _list_node_tasks(case: Case, since: Callable[[], int]) -> list[Task]:
     ]
 
 
-def _list_signing_tasks(case: Case) -> list[Task]:
+def _list_signing_tasks(case: ReservationState) -> list[Task]:
     """Return the tasks of those who have to sign the reservation, an extension or a revision."""
     return [task for purpose in _list_asked_purposes(case) for task in _list_quorum_tasks(case, purpose)]
 
 
-def _list_asked_purposes(case: Case) -> list[Purpose]:
+def _list_asked_purposes(case: ReservationState) -> list[Purpose]:
     """Return which signatures are next: those of the reservation itself, or of an extension and a revision."""
     if case.state in SIGNING:
         return [SIGNING[case.state]]
@@ -151,7 +151,7 @@ def _list_asked_purposes(case: Case) -> list[Purpose]:
     return purposes
 
 
-def _list_quorum_tasks(case: Case, purpose: Purpose) -> list[Task]:
+def _list_quorum_tasks(case: ReservationState, purpose: Purpose) -> list[Task]:
     """Return a task for each person whose signature for a purpose is missing."""
     counted = quorum(case, purpose)
     until = next_stop(case)
@@ -164,12 +164,12 @@ def _list_quorum_tasks(case: Case, purpose: Purpose) -> list[Task]:
     ]
 
 
-def who_signs(case: Case, name_of: Callable[[int], str]) -> str:
+def who_signs(case: ReservationState, name_of: Callable[[int], str]) -> str:
     """Return whose signatures a reservation waits for, as ``1 of alice, bob to sign``; empty for nobody's."""
     return describe_signers(case, name_of, tuple(Purpose))
 
 
-def describe_signers(case: Case, name_of: Callable[[int], str], purposes: Sequence[Purpose]) -> str:
+def describe_signers(case: ReservationState, name_of: Callable[[int], str], purposes: Sequence[Purpose]) -> str:
     """Return whose signatures a reservation waits for, like `who_signs`, but only for the given purposes."""
     if case.state > NextAction.deploy:
         return ""
@@ -187,7 +187,7 @@ def describe_signers(case: Case, name_of: Callable[[int], str], purposes: Sequen
     return ""
 
 
-def waits_for(case: Case) -> str:
+def waits_for(case: ReservationState) -> str:
     """Return a description of what a reservation waits for, with the missing signatures."""
     match case.state:
         case NextAction.create:
@@ -206,20 +206,20 @@ def waits_for(case: Case) -> str:
     return "nothing: it is over"
 
 
-def explain_invalid_state(case: Case) -> str:
+def explain_invalid_state(case: ReservationState) -> str:
     """Return a message that says why a reservation is invalid, and what to do."""
     reason = why_invalid(case, "threebot {}".format)
     message = f"it {reason}" if reason else "a deadline passed before it was deployed"
     return f"{message}, and it has to be registered again"
 
 
-def why_invalid(case: Case, name_of: Callable[[int], str]) -> str:
+def why_invalid(case: ReservationState, name_of: Callable[[int], str]) -> str:
     """Return why a reservation became invalid before its deadline; empty if it did not."""
     if case.terms.declined:
         answer = case.terms.declined[0]
         reason = f" ({answer.reason})" if answer.reason else ""
         return f"was declined by {name_of(answer.tid)}{reason}"
-    if case.terms.lost:
-        node_id = next(iter(case.terms.lost))
+    if case.terms.lost_nodes:
+        node_id = next(iter(case.terms.lost_nodes))
         return f"was not deployed, as node {node_id} was given up"
     return ""

@@ -10,11 +10,11 @@ from typing import NamedTuple
 
 import msgspec
 
-from ..reservation._case import Case
 from ..reservation._enums import Purpose
 from ..reservation._quorum import quorum
+from ..reservation._state import ReservationState
 from ..reservation._suspensions import sum_added_time
-from ..reservation._terms import Answer, Growth, Price
+from ..reservation._terms import Approval, CapacityIncrease, Price
 from ._due import price_extension
 from ._prices import has_price, split_price_by_node
 from ._shares import sum_share_rates
@@ -38,7 +38,7 @@ class PaymentState(StrEnum):
     prepaid = "prepaid"  # it is drawn from the customer's balance at its farmer
 
 
-class Period(msgspec.Struct, frozen=True):
+class BillingPeriod(msgspec.Struct, frozen=True):
     """The time that a reservation, an extension or a revision buys from one farmer."""
 
     farmer: int
@@ -55,12 +55,12 @@ class Period(msgspec.Struct, frozen=True):
 class Bill(NamedTuple):
     """The price of a period at one farm."""
 
-    period: Period
+    period: BillingPeriod
     price: Price
     rates: Mapping[str, Decimal]  # by node
 
 
-def list_bills(case: Case) -> list[Bill]:
+def list_bills(case: ReservationState) -> list[Bill]:
     """Return the bills of a reservation and its extensions, oldest first, and then those of its revisions."""
     bills = sorted(_iter_time_bills(case), key=lambda bill: bill.period.number)
     for growth in case.growths:
@@ -68,7 +68,7 @@ def list_bills(case: Case) -> list[Bill]:
     return bills
 
 
-def _iter_time_bills(case: Case) -> Iterator[Bill]:
+def _iter_time_bills(case: ReservationState) -> Iterator[Bill]:
     """Yield the bills of the reservation itself and of its extensions."""
     for period in _iter_periods(case):
         farmer = period.farmer
@@ -89,7 +89,7 @@ def _iter_time_bills(case: Case) -> Iterator[Bill]:
             yield _make_unpriced_bill(period, nodes, is_free=is_free)
 
 
-def _iter_periods(case: Case) -> Iterator[Period]:
+def _iter_periods(case: ReservationState) -> Iterator[BillingPeriod]:
     """Yield the periods of the reservation and its extensions that are paid, on credit or due, farmer by farmer."""
     terms = case.terms
     signed_at = {signature.tid: signature.epoch for signature in case.reservation.signatures_farmer}
@@ -99,7 +99,7 @@ def _iter_periods(case: Case) -> Iterator[Period]:
     asked = quorum(case, Purpose.extend_paid).missing if terms.requests else ()
     ends = [case.first_end, *[request.until for request in terms.requests]]
     for farmer in case.farmers:
-        begins = (terms.priced or case.reservation.epoch) + terms.delay
+        begins = (terms.priced_from or case.reservation.epoch) + terms.delay
         for number, until in enumerate(ends):
             if terms.suspensions:
                 begins += sum_added_time(case, farmer, number)
@@ -117,12 +117,12 @@ def _iter_periods(case: Case) -> Iterator[Period]:
             if state is None:
                 continue
             void = _explain_void_payment(answer, never_ran=never_ran)
-            yield Period(farmer, number, 0, state, begins, max(until, begins), confirmed or 0, void)
+            yield BillingPeriod(farmer, number, 0, state, begins, max(until, begins), confirmed or 0, void)
             if not void:
                 begins = until
 
 
-def _explain_void_payment(answer: Answer | None, *, never_ran: bool) -> str:
+def _explain_void_payment(answer: Approval | None, *, never_ran: bool) -> str:
     """Return why the payment of a reservation or an extension buys nothing; empty if it counts."""
     if answer and answer.is_late:
         return "it was paid too late"
@@ -131,7 +131,7 @@ def _explain_void_payment(answer: Answer | None, *, never_ran: bool) -> str:
     return ""
 
 
-def _iter_growth_bills(case: Case, growth: Growth) -> Iterator[Bill]:
+def _iter_growth_bills(case: ReservationState, growth: CapacityIncrease) -> Iterator[Bill]:
     """Yield the bills of the capacity that a revision adds. Its end cannot move, so the time it waited is refunded."""
     is_waiting = growth is case.growth
     answers = {answer.tid: answer for answer in growth.paid}
@@ -145,7 +145,7 @@ def _iter_growth_bills(case: Case, growth: Growth) -> Iterator[Bill]:
         state = _decide_state(is_paid=answer is not None, rule=rule, is_due=is_waiting)
         if state is None:
             continue
-        period = Period(
+        period = BillingPeriod(
             farmer=farmer,
             number=0,
             revision=growth.revision,
@@ -175,7 +175,7 @@ def _decide_state(*, is_paid: bool, rule: str, is_due: bool) -> PaymentState | N
     return PaymentState.due if is_due else None
 
 
-def _make_unpriced_bill(period: Period, nodes: Iterable[str], *, is_free: bool) -> Bill:
+def _make_unpriced_bill(period: BillingPeriod, nodes: Iterable[str], *, is_free: bool) -> Bill:
     """Return the bill of a period that is free, or whose price was agreed elsewhere. All nodes weigh the same."""
     if is_free:
         period = msgspec.structs.replace(period, state=PaymentState.free)

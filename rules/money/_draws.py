@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator, Mapping
 from decimal import Decimal
 from typing import NamedTuple
 
-from ..reservation._case import Case, find_growth
-from ..reservation._terms import Acceptance
+from ..reservation._state import ReservationState, find_growth
+from ..reservation._terms import AutoAcceptance
 from ._bills import ACCEPTED_AS_PREPAID, PaymentState, list_bills
 from ._payments import Payment, build_payment
 
@@ -22,14 +22,14 @@ class BalanceKey(NamedTuple):
         return f"{self.farmer_tid}-{self.customer_tid}-{self.currency}"
 
 
-def iter_acceptances(case: Case) -> Iterator[Acceptance]:
+def iter_acceptances(case: ReservationState) -> Iterator[AutoAcceptance]:
     """Yield what farmers' rules have accepted of a reservation, its extensions and its revisions."""
     yield from case.terms.accepted
     for growth in case.growths:
         yield from growth.accepted
 
 
-def list_draws(case: Case) -> list[Payment]:
+def list_draws(case: ReservationState) -> list[Payment]:
     """Return the payments that are drawn from balances, each without the time that does not run."""
     if not any(acceptance.rule == ACCEPTED_AS_PREPAID for acceptance in iter_acceptances(case)):
         return []
@@ -37,14 +37,14 @@ def list_draws(case: Case) -> list[Payment]:
     return [build_payment(case, bill, now=0) for bill in bills]
 
 
-def find_draw_time(case: Case, draw: Payment) -> int:
+def find_draw_time(case: ReservationState, draw: Payment) -> int:
     """Return when a payment was drawn. A renewal is drawn before its time begins."""
     growth = find_growth(case, draw.revision)
     accepted = growth.accepted if growth else case.terms.accepted
     return max(each.epoch for each in accepted if (each.tid, each.number) == (draw.farmer_tid, draw.number))
 
 
-def sum_draws(case: Case) -> dict[BalanceKey, Decimal]:
+def sum_draws(case: ReservationState) -> dict[BalanceKey, Decimal]:
     """Return what a reservation has taken from each balance."""
     sums = defaultdict[BalanceKey, Decimal](Decimal)
     for payment in list_draws(case):
@@ -52,7 +52,7 @@ def sum_draws(case: Case) -> dict[BalanceKey, Decimal]:
     return dict(sums)
 
 
-def compare_draws(before: Case, after: Case) -> dict[BalanceKey, Decimal]:
+def compare_draws(before: ReservationState, after: ReservationState) -> dict[BalanceKey, Decimal]:
     """Return what a change of a reservation takes from each balance. A negative amount goes back."""
     if not (after.terms.accepted or after.terms.changes):
         return {}

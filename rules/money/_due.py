@@ -4,12 +4,12 @@ from collections.abc import Collection, Iterator, Mapping
 from decimal import Decimal
 
 from ...common.words import DAY
-from ..reservation._case import Case, with_fields
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._partial_ends import has_only_gateways_left, list_lapsed_gateways
 from ..reservation._quorum import quorum
+from ..reservation._state import ReservationState, with_fields
 from ..reservation._suspensions import explain_barred_extension
-from ..reservation._terms import Price, Share
+from ..reservation._terms import NodeCharge, Price
 from ._prices import has_price, recompute_price, split_price_by_node
 from ._shares import compute_current_shares, list_farm_prices, sum_share_rates
 
@@ -25,7 +25,7 @@ _APPROVALS = {
 
 
 def price_extension(
-    case: Case, farmer: int, seconds: int, without: Collection[str], shares: Mapping[str, Share]
+    case: ReservationState, farmer: int, seconds: int, without: Collection[str], shares: Mapping[str, NodeCharge]
 ) -> Iterator[tuple[Price, dict[str, Decimal]]]:
     """Yield the price of an extension at each farm of a farmer, with each node's rate for 30 days.
 
@@ -44,7 +44,7 @@ def price_extension(
         yield recompute_price(price, monthly, seconds), rates
 
 
-def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
+def added_prices(case: ReservationState, until: int = 0) -> tuple[Price, ...]:
     """Return the price of an extension to ``until``: the current size at the agreed rates, without lost nodes.
 
     Without ``until``, return the price of the latest request, as it was then, at the farmers who have not answered it.
@@ -55,7 +55,7 @@ def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
         return ()
     farmers = (*case.running_farmers(), *list_lapsed_gateways(case))
     without = tuple(case.lost_nodes())
-    shares: Mapping[str, Share] = compute_current_shares(case) if until else {}
+    shares: Mapping[str, NodeCharge] = compute_current_shares(case) if until else {}
     if not until:
         farmers = quorum(case, Purpose.extend_paid).missing
         request = case.terms.requests[-1]
@@ -70,7 +70,7 @@ def added_prices(case: Case, until: int = 0) -> tuple[Price, ...]:
     return tuple(sorted(prices, key=lambda price: price.farm_id))
 
 
-def compute_monthly_prices(case: Case) -> tuple[Price, ...]:
+def compute_monthly_prices(case: ReservationState) -> tuple[Price, ...]:
     """Return the original prices, with ``monthly`` updated to the capacity that is confirmed now."""
     if case.terms.changes is None:
         return case.terms.prices
@@ -86,24 +86,24 @@ def compute_monthly_prices(case: Case) -> tuple[Price, ...]:
     return tuple(prices)
 
 
-def list_unpaid_farmers(case: Case) -> tuple[int, ...]:
+def list_unpaid_farmers(case: ReservationState) -> tuple[int, ...]:
     """Return the farmers who have not confirmed the reservation, an extension or added capacity."""
     return quorum(case, _get_asked_payment(case)).missing
 
 
-def _get_asked_payment(case: Case) -> Purpose:
+def _get_asked_payment(case: ReservationState) -> Purpose:
     """Return the signature that farmers are asked for. They are never asked for two at once."""
     if case.state < NextAction.deploy:
         return Purpose.farmer
     return Purpose.change_paid if case.growth else Purpose.extend_paid
 
 
-def get_asked_number(case: Case) -> int:
+def get_asked_number(case: ReservationState) -> int:
     """Return the number of the extension that farmers are asked for; 0 for the reservation, or added capacity."""
     return 0 if case.growth else len(case.terms.requests)
 
 
-def awaited_farmers(case: Case) -> list[tuple[int, int]]:
+def awaited_farmers(case: ReservationState) -> list[tuple[int, int]]:
     """Return the farmers whose turn it is, each with the number to sign. It is empty until the signers are done."""
     if case.state not in (NextAction.pay, NextAction.deploy):
         return []
@@ -113,7 +113,7 @@ def awaited_farmers(case: Case) -> list[tuple[int, int]]:
     return [(farmer, get_asked_number(case)) for farmer in farmers]
 
 
-def is_free(case: Case, farmer: int) -> bool:
+def is_free(case: ReservationState, farmer: int) -> bool:
     """Return whether a reservation is free at a farmer's nodes. While an extension or revision waits, whether that is.
 
     At a farm without prices, it is free only if the farmer's rule accepted it. Otherwise the price is agreed elsewhere.
@@ -127,13 +127,13 @@ def is_free(case: Case, farmer: int) -> bool:
     return farmer in case.terms.free and not has_price(list_farm_prices(case), farmer)
 
 
-def is_private(case: Case) -> bool:
+def is_private(case: ReservationState) -> bool:
     """Return whether a reservation was ordered at private farms, and no revision has got a price since."""
     if not case.terms.is_private or list_farm_prices(case):
         return False
     return not (case.growth and case.growth.prices)
 
 
-def is_open_ended(case: Case, now: int) -> bool:
+def is_open_ended(case: ReservationState, now: int) -> bool:
     """Return whether the end of a reservation concerns nobody yet: it is private, and has more than a year left."""
     return is_private(case) and case.ends > now + LAST_YEAR

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from decimal import Decimal
 from typing import NamedTuple
 
-from ..reservation._case import Case
 from ..reservation._enums import NextAction
+from ..reservation._state import ReservationState
 from ._bills import PaymentState, list_bills
 from ._payments import Payment, build_payment
 
@@ -21,7 +21,7 @@ class Posting(NamedTuple):
     amount: Decimal
 
 
-def list_booked_payments(case: Case, now: int) -> list[Payment]:
+def list_booked_payments(case: ReservationState, now: int) -> list[Payment]:
     """Return the payments that count for earnings: those with a price that are confirmed, or on credit."""
     if case.state < NextAction.pay:
         return []
@@ -35,7 +35,7 @@ def get_booking_time(payment: Payment) -> int:
     return payment.confirmed or payment.begins
 
 
-def list_postings(case: Case) -> list[Posting]:
+def list_postings(case: ReservationState) -> list[Posting]:
     """Return all that a reservation adds to the earnings of its farms."""
     return [
         Posting(payment.farm_id, payment.farmer_tid, time, payment.currency, column, Decimal(amount))
@@ -44,7 +44,7 @@ def list_postings(case: Case) -> list[Posting]:
     ]
 
 
-def _iter_amounts(case: Case, payment: Payment) -> Iterator[tuple[int, str, str]]:
+def _iter_amounts(case: ReservationState, payment: Payment) -> Iterator[tuple[int, str, str]]:
     """Yield the time, the column and the amount of each posting of a payment."""
     booked = get_booking_time(payment)
     if payment.state is PaymentState.credit:
@@ -52,7 +52,7 @@ def _iter_amounts(case: Case, payment: Payment) -> Iterator[tuple[int, str, str]
         return
     yield booked, "received", payment.amount
     yield booked, "owed", payment.owed
-    has_undated_refund = (payment.farmer_tid, payment.number) in case.terms.returned and not payment.revision
+    has_undated_refund = (payment.farmer_tid, payment.number) in case.terms.old_refunds and not payment.revision
     if has_undated_refund:
         yield booked, "returned", payment.returned
     key = payment.farmer_tid, payment.number, payment.revision, payment.farm_id

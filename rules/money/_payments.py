@@ -2,7 +2,7 @@
 
 import msgspec
 
-from ..reservation._case import Case
+from ..reservation._state import ReservationState
 from ..reservation._terms import Price
 from ._bills import Bill, PaymentState, list_bills
 from ._refunds import format_amount, split_bill
@@ -34,12 +34,12 @@ class Payment(msgspec.Struct, frozen=True, kw_only=True):
     returned: str = ""  # what the customer has back
 
 
-def payments_of(case: Case, now: int) -> tuple[Payment, ...]:
+def payments_of(case: ReservationState, now: int) -> tuple[Payment, ...]:
     """Return the payments of a reservation, oldest first: those that were made, and those that are due."""
     return tuple([build_payment(case, bill, now) for bill in list_bills(case)])
 
 
-def reference_of(case: Case, price: Price, number: int, revision: int = 0) -> str:
+def reference_of(case: ReservationState, price: Price, number: int, revision: int = 0) -> str:
     """Return the unique reference of a payment; empty before the reservation has an id."""
     if not case.reservation.id:
         return ""
@@ -54,7 +54,7 @@ def reference_of(case: Case, price: Price, number: int, revision: int = 0) -> st
     return reference
 
 
-def build_payment(case: Case, bill: Bill, now: int) -> Payment:
+def build_payment(case: ReservationState, bill: Bill, now: int) -> Payment:
     """Return the payment of a bill, as it stands at ``now``."""
     period = bill.period
     price = bill.price
@@ -75,7 +75,7 @@ def build_payment(case: Case, bill: Bill, now: int) -> Payment:
     )
 
 
-def _format_amounts(case: Case, bill: Bill, now: int) -> dict[str, str]:
+def _format_amounts(case: ReservationState, bill: Bill, now: int) -> dict[str, str]:
     """Return the amounts of a bill by their fields in `Payment`. Paid and prepaid ones are split into parts."""
     price = bill.price
     if not price.currency:

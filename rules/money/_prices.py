@@ -10,8 +10,8 @@ from decimal import ROUND_CEILING, Context, Decimal
 from types import MappingProxyType
 from typing import NamedTuple
 
-from ..reservation._case import Case, with_fields, workloads_of
 from ..reservation._resources import Resources, node_resources
+from ..reservation._state import ReservationState, with_fields, workloads_of
 from ..reservation._terms import Price, Sites
 
 MONTH = 30 * 86400  # the seconds that the prices of a farm are for
@@ -108,7 +108,7 @@ def price_resources(resources: Resources, units: Sequence[Decimal]) -> list[Deci
     return [unit * amount for unit, amount in zip(units, amounts, strict=True)]
 
 
-def split_price_by_node(case: Case, price: Price) -> dict[str, Decimal]:
+def split_price_by_node(case: ReservationState, price: Price) -> dict[str, Decimal]:
     """Return how the price for 30 days at a farm is divided among its nodes."""
     rates = {node_id: Decimal(rate) for node_id, (farm, rate) in case.terms.rates.items() if farm == price.farm_id}
     if rates:
@@ -116,7 +116,7 @@ def split_price_by_node(case: Case, price: Price) -> dict[str, Decimal]:
     return _estimate_node_rates(case, price)
 
 
-def _estimate_node_rates(case: Case, price: Price) -> dict[str, Decimal]:
+def _estimate_node_rates(case: ReservationState, price: Price) -> dict[str, Decimal]:
     """Divide a price among nodes by their shares of the cores, memory and disk, weighted equally.
 
     Reservations of version 0.3.0 or earlier can lack the stored rates.
@@ -136,7 +136,7 @@ def _estimate_node_rates(case: Case, price: Price) -> dict[str, Decimal]:
     return {node_id: Decimal(price.monthly) * share / sum(shares.values()) for node_id, share in shares.items()}
 
 
-def recover_rates(case: Case, tariffs: Mapping[str, Tariff]) -> dict[str, tuple[int, str]]:
+def recover_rates(case: ReservationState, tariffs: Mapping[str, Tariff]) -> dict[str, tuple[int, str]]:
     """Return the `Terms.rates` of a reservation that lacks them, at the farms whose prices have not changed."""
     reserved = list(iter_current_resources(case))
     asked = {(price.farm_id, Decimal(price.monthly)) for price in prices_of(reserved, tariffs, 0)}
@@ -145,7 +145,7 @@ def recover_rates(case: Case, tariffs: Mapping[str, Tariff]) -> dict[str, tuple[
     return {node_id: (farm_id, rate) for node_id, (farm_id, rate) in rates.items() if farm_id in farms}
 
 
-def iter_current_resources(case: Case) -> Iterator[tuple[str, Resources]]:
+def iter_current_resources(case: ReservationState) -> Iterator[tuple[str, Resources]]:
     """Yield the node and the resources of each workload of the current revision."""
     refs = workloads_of(case.reservation.data_reservation, case.options)
     return node_resources(ref for ref in refs if ref.workload.workload_id not in case.removed)

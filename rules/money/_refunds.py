@@ -14,12 +14,12 @@ import msgspec
 
 from ...common.words import count
 from ...models.replies import StatusRefund
-from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._quorum import quorum
+from ..reservation._state import ReservationState
 from ..reservation._suspensions import find_retirement
 from ..reservation._terms import Price, Repayment
-from ._bills import MAX_WAIT, Bill, PaymentState, Period, list_bills
+from ._bills import MAX_WAIT, Bill, BillingPeriod, PaymentState, list_bills
 from ._prices import count_decimals
 
 _WAITED = "the added capacity waited for signatures"
@@ -36,7 +36,7 @@ class Refund(msgspec.Struct, frozen=True):
     revision: int = 0  # whose added capacity was paid
 
 
-class Split(NamedTuple):
+class BillSplit(NamedTuple):
     """The parts of a bill, in the smallest unit of its currency."""
 
     ran: int
@@ -64,9 +64,9 @@ class _End(NamedTuple):
     reason: str  # why the rest is owed
 
 
-def refunds_of(case: Case) -> tuple[Refund, ...]:
+def refunds_of(case: ReservationState) -> tuple[Refund, ...]:
     """Return the refunds that are due: the price of paid time that did not run, unless the customer deleted it."""
-    by_payment: dict[tuple[int, int, int], list[tuple[Price, Split]]] = {}  # a payment can be for several farms
+    by_payment: dict[tuple[int, int, int], list[tuple[Price, BillSplit]]] = {}  # a payment can be for several farms
     for (period, price, _), split in _iter_debts(case):
         by_payment.setdefault((period.farmer, period.number, period.revision), []).append((price, split))
     refunds = []
@@ -96,7 +96,7 @@ def describe_debt(refunds: Iterable[Refund | StatusRefund], farmer: int) -> str:
     return " and ".join(parts)
 
 
-def split_bill(case: Case, bill: Bill, now: int) -> Split:
+def split_bill(case: ReservationState, bill: Bill, now: int) -> BillSplit:
     """Split a bill into what ran, remains, was forfeited, is owed, and was returned.
 
     Each node's share is its rate times its seconds. The running totals are rounded, not the parts, so no cent is lost.
@@ -106,7 +106,9 @@ def split_bill(case: Case, bill: Bill, now: int) -> Split:
     amount = _parse_amount(price.amount, price)
     settled, waived = _sum_repayments(case, bill)
     if period.void:
-        return Split(ran=0, remaining=0, forfeited=0, owed=amount - settled, returned=settled, reasons=(period.void,))
+        return BillSplit(
+            ran=0, remaining=0, forfeited=0, owed=amount - settled, returned=settled, reasons=(period.void,)
+        )
     rates = _scale_rates(bill.rates)
     weights = _weigh_parts(case, period, rates, now)
     whole = sum(rates.values()) * (period.ends - period.begins)
@@ -120,7 +122,7 @@ def split_bill(case: Case, bill: Bill, now: int) -> Split:
     refund = round_share(weights.owed)
     with_forfeited = round_share(weights.owed + weights.forfeited)
     not_run = round_share(weights.owed + weights.forfeited + weights.remaining)
-    return Split(
+    return BillSplit(
         ran=amount - not_run,
         remaining=not_run - with_forfeited,
         forfeited=with_forfeited - refund,
@@ -137,7 +139,7 @@ def _scale_rates(rates: Mapping[str, Decimal]) -> dict[str, int]:
     return {node_id: numerator * common // denominator for node_id, (numerator, denominator) in ratios.items()}
 
 
-def _weigh_parts(case: Case, period: Period, rates: Mapping[str, int], now: int) -> _Weights:
+def _weigh_parts(case: ReservationState, period: BillingPeriod, rates: Mapping[str, int], now: int) -> _Weights:
     """Add up, node by node, the time of a bill that is owed, was forfeited, or is still to run."""
     owed = forfeited = remaining = 0
     reasons = []
@@ -151,7 +153,7 @@ def _weigh_parts(case: Case, period: Period, rates: Mapping[str, int], now: int)
         end, owed_from, reason = _find_end_on_node(case, period, node_id)
         end = min(max(end, begins), period.ends)
         owed_from = min(max(owed_from, begins), period.ends)
-        if period.farmer not in case.terms.stopped and node_id not in case.lost_nodes():
+        if period.farmer not in case.terms.stop_times and node_id not in case.lost_nodes():
             ran_until = begins if is_waiting else min(max(_skip_suspensions(case, period, now), begins), end)
             remaining += rate * (end - ran_until)
         forfeited += rate * (owed_from - end)
@@ -161,7 +163,7 @@ def _weigh_parts(case: Case, period: Period, rates: Mapping[str, int], now: int)
     return _Weights(owed, forfeited, remaining, tuple(dict.fromkeys(reasons)))
 
 
-def _sum_repayments(case: Case, bill: Bill) -> tuple[int, int]:
+def _sum_repayments(case: ReservationState, bill: Bill) -> tuple[int, int]:
     """Return how much of a bill's refund is settled, and how much of that was waived instead of paid back."""
     period = bill.period
     price = bill.price
@@ -174,22 +176,22 @@ def _sum_repayments(case: Case, bill: Bill) -> tuple[int, int]:
             settled += units
             if not repayment.epoch:  # `waive_refund` records no time
                 waived += units
-    if (period.farmer, period.number) in case.terms.returned and not period.revision:  # all of it is back
+    if (period.farmer, period.number) in case.terms.old_refunds and not period.revision:  # all of it is back
         settled = _parse_amount(price.amount, price)
     return settled, waived
 
 
-def _find_end_on_node(case: Case, period: Period, node_id: str) -> _End:
+def _find_end_on_node(case: ReservationState, period: BillingPeriod, node_id: str) -> _End:
     """Return when a period ends on a node, and from when the farmer owes the rest of it."""
     terms = case.terms
     stopped = period.ends
-    if period.farmer in terms.stopped:
-        stopped = _skip_suspensions(case, period, terms.stopped[period.farmer])
-    gone_since = _skip_suspensions(case, period, terms.gone[node_id]) if node_id in terms.gone else None
+    if period.farmer in terms.stop_times:
+        stopped = _skip_suspensions(case, period, terms.stop_times[period.farmer])
+    gone_since = _skip_suspensions(case, period, terms.final_losses[node_id]) if node_id in terms.final_losses else None
     if gone_since is not None and not (stopped < gone_since and quorum(case, Purpose.delete).reached):
         return _End(gone_since, gone_since, _GIVEN_UP)
-    if node_id in terms.lost:
-        lost_since, _ = terms.lost[node_id]
+    if node_id in terms.lost_nodes:
+        lost_since, _ = terms.lost_nodes[node_id]
         lost_since = _skip_suspensions(case, period, lost_since)
         if lost_since < stopped:
             return _End(lost_since, lost_since, _GIVEN_UP)
@@ -206,7 +208,7 @@ def _find_end_on_node(case: Case, period: Period, node_id: str) -> _End:
     return _End(stopped, period.ends, "")
 
 
-def _skip_suspensions(case: Case, period: Period, time: int) -> int:
+def _skip_suspensions(case: ReservationState, period: BillingPeriod, time: int) -> int:
     """Return how far a period had run at some time. It stands still during the suspensions after its purchase."""
     skipped = 0
     for suspension in case.terms.suspensions:
@@ -219,13 +221,13 @@ def _skip_suspensions(case: Case, period: Period, time: int) -> int:
     return time - skipped
 
 
-def _is_ended_by_operator(case: Case, farmer: int) -> bool:
+def _is_ended_by_operator(case: ReservationState, farmer: int) -> bool:
     """Return whether a farmer's part was deleted before its end, though its signers did not ask for that."""
     end = case.end_of(farmer)
-    return case.terms.stopped.get(farmer, end) < end and not quorum(case, Purpose.delete).reached
+    return case.terms.stop_times.get(farmer, end) < end and not quorum(case, Purpose.delete).reached
 
 
-def list_repayments(case: Case, farmer: int, now: int) -> list[Repayment]:
+def list_repayments(case: ReservationState, farmer: int, now: int) -> list[Repayment]:
     """Return what a farmer owes, in the form that is stored when the customer confirms the refund."""
     return [
         Repayment(farmer, period.number, price.farm_id, format_amount(split.owed, price), now, period.revision)
@@ -234,7 +236,7 @@ def list_repayments(case: Case, farmer: int, now: int) -> list[Repayment]:
     ]
 
 
-def waive_refund(case: Case, farmer: int, number: int, revision: int = 0) -> Case:
+def waive_refund(case: ReservationState, farmer: int, number: int, revision: int = 0) -> ReservationState:
     """Write off the refund of a payment on credit that was just confirmed: the customer never paid that part."""
     waived = [
         repayment
@@ -244,7 +246,7 @@ def waive_refund(case: Case, farmer: int, number: int, revision: int = 0) -> Cas
     return case.with_terms(repaid=(*case.terms.repaid, *waived))
 
 
-def _iter_debts(case: Case) -> Iterator[tuple[Bill, Split]]:
+def _iter_debts(case: ReservationState) -> Iterator[tuple[Bill, BillSplit]]:
     """Yield the paid bills that have a refund. What is owed does not depend on the present time."""
     if case.state < NextAction.deploy or not _may_have_debts(case):
         return
@@ -255,18 +257,18 @@ def _iter_debts(case: Case) -> Iterator[tuple[Bill, Split]]:
                 yield bill, split
 
 
-def _may_have_debts(case: Case) -> bool:
+def _may_have_debts(case: ReservationState) -> bool:
     """Return whether anything has happened that can cause a refund. This spares most reservations their bills."""
     terms = case.terms
     if not (case.reservation.signatures_farmer or terms.paid or terms.changes):  # nothing was paid
         return False
-    if terms.lost or terms.gone or any(answer.is_late for answer in terms.paid):
+    if terms.lost_nodes or terms.final_losses or any(answer.is_late for answer in terms.paid):
         return True
-    if terms.stopped and (terms.paid or terms.changes or terms.suspensions or terms.pauses):
+    if terms.stop_times and (terms.paid or terms.changes or terms.suspensions or terms.pauses):
         return True
     if any(not growth.since or growth.since - growth.begins > MAX_WAIT for growth in case.growths if growth.paid):
         return True
-    if any(_is_ended_by_operator(case, farmer) for farmer in terms.stopped):
+    if any(_is_ended_by_operator(case, farmer) for farmer in terms.stop_times):
         return True
     return case.is_over and not quorum(case, Purpose.farmer).reached
 

@@ -25,7 +25,7 @@ VOLUMES_FOLDER = "/volumes"
 """Each volume and each kept folder is a folder in this one, in the backup container and in its snapshots."""
 
 MANIFEST_PATH = "/app/manifest.json"
-"""Where each good snapshot has its `Manifest`."""
+"""Where each good snapshot has its `SnapshotManifest`."""
 
 GOOD_TAG = "good"
 """The restic tag of a snapshot that is complete, and from one moment. Only these are restored."""
@@ -52,7 +52,7 @@ SNAPSHOT_ID = re.compile(r"[0-9a-f]{64}")
 
 
 class Snapshot(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A good snapshot."""
+    """A complete restic snapshot of an app's data, as its node reports it."""
 
     id: str  # restic's, with all 64 digits
     time: int  # the moment that it shows, in Unix time by the node's clock
@@ -109,7 +109,7 @@ class BackupRecord(msgspec.Struct, frozen=True, array_like=True):
     damage: str = ""
 
 
-class EarlierText(msgspec.Struct, frozen=True):
+class EarlierRevisionText(msgspec.Struct, frozen=True):
     """A signed text that some services still run, as a later revision has failed or waits."""
 
     revision: int
@@ -118,7 +118,7 @@ class EarlierText(msgspec.Struct, frozen=True):
     workload_ids: tuple[int, ...] = ()  # of those services
 
 
-class Manifest(msgspec.Struct, frozen=True):
+class SnapshotManifest(msgspec.Struct, frozen=True):
     """The app that a snapshot belongs to. With it, a restore needs no record of the server."""
 
     reservation_id: int
@@ -127,7 +127,7 @@ class Manifest(msgspec.Struct, frozen=True):
     json: str  # the signed text of that revision
     signature: str  # the customer's
     images: Mapping[int, str] = {}  # the digest of the image that each container ran, by workload id
-    earlier: tuple[EarlierText, ...] = ()
+    earlier: tuple[EarlierRevisionText, ...] = ()
     unstarted: tuple[int, ...] = ()  # the ids of the services in `json` that had never run
     done: tuple[int, ...] | None = None  # the ids of the jobs that were done; None from nodes up to 0.22
     running_revision: int = 0  # an earlier one, if the whole app still ran as that says

@@ -102,7 +102,7 @@ _LOCAL = re.compile(rf"-({_NUMBER})")
 
 
 class Gwid(NamedTuple):
-    """The two parts of a global workload id."""
+    """A global workload id, such as ``7-2``: the id of a reservation, and that of a workload in it."""
 
     reservation_id: int
     workload_id: int

@@ -5,9 +5,9 @@ from collections.abc import Callable
 import msgspec
 
 from ...models.documents import Data, SigningRequest
-from ._case import Case, find_growth
 from ._enums import Purpose
 from ._partial_ends import has_only_gateways_left, list_lapsed_gateways
+from ._state import ReservationState, find_growth
 from ._suspensions import explain_barred_extension
 
 _SUSPENDING = (Purpose.suspend, Purpose.resume)
@@ -46,7 +46,7 @@ class Quorum(msgspec.Struct, frozen=True):
         return f"{counted}, missing {', '.join(map(str, self.missing))}" if self.missing else counted
 
 
-def signers_of(case: Case, purpose: Purpose) -> tuple[int, ...]:
+def signers_of(case: ReservationState, purpose: Purpose) -> tuple[int, ...]:
     """Return the threebot ids of those who can sign for a purpose, each once."""
     if purpose in (Purpose.farmer, Purpose.extend_paid, Purpose.change_paid, Purpose.decline, *_SUSPENDING):
         return case.farmers
@@ -58,7 +58,7 @@ def signers_of(case: Case, purpose: Purpose) -> tuple[int, ...]:
     return tuple(dict.fromkeys(request.signers)) if request else (case.reservation.customer_tid,)
 
 
-def quorum(case: Case, purpose: Purpose) -> Quorum:
+def quorum(case: ReservationState, purpose: Purpose) -> Quorum:
     """Count the signers of a reservation for one purpose: signers, not signatures.
 
     ``customer`` needs one signer and ``farmer`` every farmer. ``provision`` and ``delete`` need as many as their
@@ -92,7 +92,7 @@ def quorum(case: Case, purpose: Purpose) -> Quorum:
     return _count_signatures(case, purpose)
 
 
-def _count_signatures(case: Case, purpose: Purpose) -> Quorum:
+def _count_signatures(case: ReservationState, purpose: Purpose) -> Quorum:
     """Count the signers whose signatures are fields of the reservation: customer, provision, farmer or delete."""
     reservation = case.reservation
     request = _get_signing_request(case, purpose)
@@ -109,12 +109,12 @@ def _count_signatures(case: Case, purpose: Purpose) -> Quorum:
     return Quorum(needed, counted, missing)
 
 
-def _count_extension_approvals(case: Case) -> Quorum:
+def _count_extension_approvals(case: ReservationState) -> Quorum:
     """Count the co-signers of the latest extension. The customer's request counts as a signature."""
     allowed = signers_of(case, Purpose.extend)
     request = _get_signing_request(case, Purpose.extend)
     requesting = [case.reservation.customer_tid] if case.terms.requests else []
-    approving = [answer.tid for answer in case.terms.agreed]
+    approving = [answer.tid for answer in case.terms.approvals]
     signed = tuple([tid for tid in requesting + approving if tid in allowed])
     needed = request.quorum_min if request else 1
     excluded = (*signed, *quorum(case, Purpose.delete).signed)  # signers of the deletion cannot approve
@@ -122,7 +122,7 @@ def _count_extension_approvals(case: Case) -> Quorum:
     return Quorum(needed, signed, missing)
 
 
-def _count_consents(case: Case) -> Quorum:
+def _count_consents(case: ReservationState) -> Quorum:
     """Count the signers who agree to renewals beyond the present end."""
     consents = case.terms.renewal.consents if case.terms.renewal else {}
     leaving = quorum(case, Purpose.delete).signed
@@ -138,7 +138,7 @@ def _count_consents(case: Case) -> Quorum:
     return Quorum(needed, signed, tuple(missing))
 
 
-def _count_extension_payments(case: Case) -> Quorum:
+def _count_extension_payments(case: ReservationState) -> Quorum:
     """Count the farmers who confirmed the payment of the latest extension."""
     terms = case.terms
     number = len(terms.requests)
@@ -146,7 +146,7 @@ def _count_extension_payments(case: Case) -> Quorum:
     paid = {answer.tid for answer in terms.paid if answer.number == number and not answer.is_late}
     declined = {answer.tid for answer in terms.declined if answer.number == number}
     farmers = case.running_farmers()
-    if terms.stopped and case.growth is None:  # farmers are asked for one payment at a time
+    if terms.stop_times and case.growth is None:  # farmers are asked for one payment at a time
         confirmed = {answer.tid for answer in terms.paid if answer.number == number}
         farmers += [farmer for farmer in list_lapsed_gateways(case) if farmer not in confirmed]
     asked = [farmer for farmer in farmers if farmer in paid or can_extend(case, farmer, until)]
@@ -155,7 +155,7 @@ def _count_extension_payments(case: Case) -> Quorum:
     return Quorum(len(asked), signed, missing)
 
 
-def _count_revision_approvals(case: Case) -> Quorum:
+def _count_revision_approvals(case: ReservationState) -> Quorum:
     """Count the signers of the waiting revision. It can erase a volume, so the deletion's quorum is needed, too."""
     if case.proposal is None:
         signed = case.terms.changes.signers if case.terms.changes else ()
@@ -174,7 +174,7 @@ def _count_revision_approvals(case: Case) -> Quorum:
     return Quorum(len(signed) + largest_shortfall, signed, tuple(dict.fromkeys(missing)))
 
 
-def _count_growth_payments(case: Case) -> Quorum:
+def _count_growth_payments(case: ReservationState) -> Quorum:
     """Count the farmers who confirmed the payment of the capacity that a revision adds."""
     revision = case.proposal.number if case.proposal else case.revision
     growth = find_growth(case, revision)
@@ -186,14 +186,14 @@ def _count_growth_payments(case: Case) -> Quorum:
     return Quorum(len(signed) + len(missing), signed, missing)
 
 
-def can_extend(case: Case, farmer: int, until: int) -> bool:
+def can_extend(case: ReservationState, farmer: int, until: int) -> bool:
     """Return whether an extension to ``until`` would make anything on a farmer's nodes run longer."""
     if has_only_gateways_left(case) or explain_barred_extension(case, farmer, until):
         return False
     return case.end_of(farmer) < until and not case.nodes_of(farmer) <= case.lost_nodes()
 
 
-def _get_signing_request(case: Case, purpose: Purpose) -> SigningRequest | None:
+def _get_signing_request(case: ReservationState, purpose: Purpose) -> SigningRequest | None:
     """Return the signing request for a purpose; None if there is none, or it names nobody."""
     if purpose not in _REQUESTS:
         return None

@@ -7,9 +7,9 @@ from typing import NamedTuple, Protocol
 
 from ...errors import Problem
 from ...schema import NOT_SET
-from ._case import Case, WorkloadRef, workloads_of
 from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
+from ._state import ReservationState, WorkloadRef, workloads_of
 from ._terms import Amounts
 
 _MEMORY_OF_SIZE = 2048
@@ -125,11 +125,11 @@ def node_resources(workloads: Iterable[WorkloadRef]) -> Iterator[tuple[str, Reso
             yield ref.workload.node_id, resources
 
 
-def reserved_by(case: Case) -> Mapping[str, Resources]:
+def reserved_by(case: ReservationState) -> Mapping[str, Resources]:
     """Return what a reservation reserves on its nodes; nodes on which it reserves nothing are absent.
 
-    It reserves capacity while `Case.holds` is true. A workload that its node reported as deleted reserves nothing; a
-    failed one does, as it can be retried.
+    It reserves capacity while `ReservationState.holds` is true. A workload that its node reported as deleted reserves
+    nothing; a failed one does, as it can be retried.
     """
     return sum_by_node([*node_resources(reserving(case)), *compute_spare_resources(case).items()])
 
@@ -142,7 +142,7 @@ def sum_by_node(reserved: Iterable[tuple[str, Resources]]) -> dict[str, Resource
     return sums
 
 
-def compute_spare_resources(case: Case) -> dict[str, Resources]:
+def compute_spare_resources(case: ReservationState) -> dict[str, Resources]:
     """Return the capacity that is confirmed but unused since a revision shrank, by node. It stays reserved."""
     if case.terms.changes is None or case.state is not NextAction.deploy:
         return {}
@@ -150,7 +150,7 @@ def compute_spare_resources(case: Case) -> dict[str, Resources]:
     running = case.running_farmers()
     spare = {}
     for node_id, share in case.terms.changes.confirmed.items():
-        if case.owner_of(node_id) not in running or node_id in case.terms.dropped:
+        if case.owner_of(node_id) not in running or node_id in case.terms.refunded_nodes:
             continue
         unused = Resources.of(share.resources).above(used.get(node_id, NOTHING))
         if any(unused):
@@ -158,7 +158,7 @@ def compute_spare_resources(case: Case) -> dict[str, Resources]:
     return spare
 
 
-def reserving(case: Case) -> list[WorkloadRef]:
+def reserving(case: ReservationState) -> list[WorkloadRef]:
     """Return the workloads of a reservation that count in `reserved_by`."""
     reservation = case.reservation
     if not case.holds:
@@ -169,7 +169,7 @@ def reserving(case: Case) -> list[WorkloadRef]:
     return [ref for ref in workloads if format_gwid(reservation.id, ref.workload.workload_id) not in ended]
 
 
-def reserves_the_same(before: Case, after: Case) -> bool:
+def reserves_the_same(before: ReservationState, after: ReservationState) -> bool:
     """Return whether an event cannot have changed what a reservation reserves, as with a result ok or error."""
     if before.terms.changes and after.terms.changes:
         before = before.changed(stamps=after.terms.changes.stamps)
@@ -181,7 +181,7 @@ def reserves_the_same(before: Case, after: Case) -> bool:
     )
 
 
-def _collect_deleted_ids(case: Case) -> set[str]:
+def _collect_deleted_ids(case: ReservationState) -> set[str]:
     deleted = int(ResultState.deleted)  # the enumerations of models compare slowly
     return {result.workload_id for result in case.reservation.results if int(result.state) == deleted}
 

@@ -8,7 +8,7 @@ import msgspec
 from ...models.documents import Result
 
 RUNS_FIELD = "runs"
-"""The field with the `Runs` in the ``data_json`` of a container's result."""
+"""The field with the `RunHistory` in the ``data_json`` of a container's result."""
 
 MAX_EXITS = 10
 KILLED = 137  # the exit code of a program that got SIGKILL
@@ -28,7 +28,7 @@ class Exit(msgspec.Struct, frozen=True, omit_defaults=True):
     ran_on: bool = False  # whether only one of its processes ended
 
 
-class Runs(msgspec.Struct, frozen=True, omit_defaults=True):
+class RunHistory(msgspec.Struct, frozen=True, omit_defaults=True):
     """The starts and exits of a container, across its revisions. Nodes store it as JSON, too."""
 
     started: _Number = 0  # when its program started; 0 if that does not run
@@ -44,13 +44,13 @@ class Runs(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class _Data(msgspec.Struct):
-    runs: Runs | None = msgspec.field(default=None, name=RUNS_FIELD)
+    runs: RunHistory | None = msgspec.field(default=None, name=RUNS_FIELD)
 
 
 _decode = msgspec.json.Decoder(_Data).decode
 
 
-def parse_runs(data_json: str) -> Runs | None:
+def parse_runs(data_json: str) -> RunHistory | None:
     """Return the runs in the data of a result; None if they are missing or malformed."""
     try:
         runs = _decode(data_json or "{}").runs
@@ -59,12 +59,12 @@ def parse_runs(data_json: str) -> Runs | None:
     return runs and msgspec.structs.replace(runs, exits=runs.exits[-MAX_EXITS:], kills=runs.kills[-MAX_EXITS:])
 
 
-def read_runs(result: Result | None) -> Runs | None:
+def read_runs(result: Result | None) -> RunHistory | None:
     """Return the runs in a result, if there is one."""
     return parse_runs(result.data_json) if result else None
 
 
-def find_last_crash(runs: Runs | None) -> Exit | None:
+def find_last_crash(runs: RunHistory | None) -> Exit | None:
     """Return the latest kill, or exit that was neither a reboot nor the failure of a new revision."""
     exits = runs.list_ends() if runs else ()
     return next((each for each in reversed(exits) if each.code is not None and not each.on_trial), None)

@@ -12,17 +12,17 @@ from typing import NamedTuple
 
 import msgspec
 
-from ..hosting._data_layout import Layout, Place, locate
+from ..hosting._data_layout import DataLocation, Layout, locate
 
 _MAX_SLUG = 100  # characters of a path in the name of its folder
 
 
-class Transfer(NamedTuple):
+class FolderTransfer(NamedTuple):
     """A path of a service whose data is, or was, on the container's own disk."""
 
     path: str
-    source: Place  # in the snapshot
-    target: Place
+    source: DataLocation  # in the snapshot
+    target: DataLocation
 
 
 class _Mount(msgspec.Struct):
@@ -82,15 +82,15 @@ def match_services(saved: Collection[str], present: Collection[str], *, is_same_
     return matched
 
 
-def list_transfers(saved: Layout, present: Layout) -> Iterator[Transfer]:
+def list_transfers(saved: Layout, present: Layout) -> Iterator[FolderTransfer]:
     """Yield the transfers of one service, with outer folders first. A kept folder without a home gets one again."""
     for path in sorted({*saved, *present}):
         source = locate(saved, path)
         target = locate(present, path)
         if source and source.is_kept:
-            yield Transfer(path, source, target or Place(path, "/"))
+            yield FolderTransfer(path, source, target or DataLocation(path, "/"))
         elif source and target and target.is_kept:
-            yield Transfer(path, source, target)
+            yield FolderTransfer(path, source, target)
 
 
 def add_kept(layouts: Mapping[str, Layout], kept: Mapping[str, Collection[str]]) -> dict[str, Layout]:

@@ -8,7 +8,7 @@ from ...errors import InputError, Problem
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The rules' settings."""
+    """The limits and choices that the rules of reservations follow."""
 
     maximum_duration: int = 10 * 365 * 24 * 3600  # seconds from now to the latest ``expiration_reservation``
     maximum_workloads: int = 512  # of a reservation

@@ -17,10 +17,10 @@ from nacl.exceptions import CryptoError
 
 from ...errors import InputError, PermissionDenied
 from ...schema import check_size
-from ._case import Case
 from ._enums import Purpose, ResultState
 from ._formats import format_gwid
 from ._settings import Settings
+from ._state import ReservationState
 
 Form = Literal["bound", "id-bound", "plain"]
 """The name of a form of signed bytes."""
@@ -208,7 +208,7 @@ _STATE_BYTES = tuple(bytes([state]) for state in ResultState)
 _ESCAPES = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"}
 
 
-class Report(msgspec.Struct, frozen=True):
+class SignedReport(msgspec.Struct, frozen=True):
     """What a node signed about a workload.
 
     ``data_json`` is the raw text that was sent: parsing and dumping it changes the bytes. ``signature`` is from
@@ -273,10 +273,10 @@ def verify_result(public_key: bytes, *, state: int, message: str, data_json: str
 
 
 def reporter_of(
-    case: Case,
+    case: ReservationState,
     workload_id: int,
     *,
-    report: Report | None,
+    report: SignedReport | None,
     node_id: str = "",
     likely: Collection[str] = (),
     node_keys: Mapping[str, bytes | None],
@@ -315,7 +315,7 @@ def reporter_of(
     return chosen[0]
 
 
-def _make_report_error(report: Report, node_id: str, *, keyless: bool) -> PermissionDenied:
+def _make_report_error(report: SignedReport, node_id: str, *, keyless: bool) -> PermissionDenied:
     """Return the error for a refused report. It does not name the workload's node, as anybody can send one."""
     node = f"node {node_id!r}" if node_id else "the node that it runs on"
     path = "result.signature"

@@ -25,7 +25,7 @@ class Price(msgspec.Struct, frozen=True, array_like=True):
     monthly: str  # the amount for 30 days, not rounded
 
 
-class Share(msgspec.Struct, frozen=True, array_like=True):
+class NodeCharge(msgspec.Struct, frozen=True, array_like=True):
     """Capacity and public names on one node, and their price."""
 
     resources: Amounts
@@ -52,17 +52,17 @@ Sites = tuple[Site, ...]
 """The list ``publish`` of a signed text."""
 
 
-class Request(msgspec.Struct, frozen=True, array_like=True):
+class ExtensionRequest(msgspec.Struct, frozen=True, array_like=True):
     """The customer's request for an extension."""
 
     until: int
     signature: str
     epoch: int  # when it was accepted, as in every signature
     without: tuple[str, ...] = ()  # the nodes that were lost then, and are not in its price
-    shares: Mapping[str, Share] = {}  # what it is for on each node; empty for the original capacity
+    shares: Mapping[str, NodeCharge] = {}  # what it is for on each node; empty for the original capacity
 
 
-class Answer(msgspec.Struct, frozen=True, array_like=True):
+class Approval(msgspec.Struct, frozen=True, array_like=True):
     """A signature for an extension, a revision, or (number 0) the reservation itself."""
 
     tid: int
@@ -73,7 +73,7 @@ class Answer(msgspec.Struct, frozen=True, array_like=True):
     is_late: bool = False  # whether a payment could no longer count when it was confirmed
 
 
-class Acceptance(msgspec.Struct, frozen=True, array_like=True):
+class AutoAcceptance(msgspec.Struct, frozen=True, array_like=True):
     """A reservation or an extension that a farmer's rule accepted, in place of the farmer's signature."""
 
     tid: int
@@ -93,18 +93,18 @@ class Repayment(msgspec.Struct, frozen=True, array_like=True):
     revision: int = 0  # whose added capacity it was for
 
 
-class Growth(msgspec.Struct, frozen=True, array_like=True):
+class CapacityIncrease(msgspec.Struct, frozen=True, array_like=True):
     """The capacity that a revision adds to what farmers have confirmed."""
 
     revision: int
     begins: int  # from when its prices count
     ends: Mapping[int, int]  # until when, by the farmers who have to confirm it
-    shares: Mapping[str, Share]  # by node
+    shares: Mapping[str, NodeCharge]  # by node
     prices: tuple[Price, ...]
     free: tuple[int, ...]  # the farmers at whose nodes it costs nothing
     lag: int = 0  # the seconds by which deadlines were behind ``begins``, after a clock jump
-    paid: tuple[Answer, ...] = ()
-    accepted: tuple[Acceptance, ...] = ()
+    paid: tuple[Approval, ...] = ()
+    accepted: tuple[AutoAcceptance, ...] = ()
     since: int = 0  # when the revision took effect; 0 if it has not
 
 
@@ -122,14 +122,14 @@ class Suspension(msgspec.Struct, frozen=True, array_like=True):
     revision: int = 0  # the last one whose capacity was bought before the end moved
 
 
-class Pause(msgspec.Struct, frozen=True, array_like=True):
+class NodePause(msgspec.Struct, frozen=True, array_like=True):
     """What a farmer tells the customers of a node that she has paused."""
 
     reason: str
     retires: int = 0  # from when nothing runs on the node, in Unix time; 0 for never
 
 
-class Stamp(NamedTuple):
+class WorkloadVersion(NamedTuple):
     """The revision that last changed a workload on a node."""
 
     number: int
@@ -137,23 +137,23 @@ class Stamp(NamedTuple):
     is_pending: bool = True  # whether the node has not reported on it yet
 
 
-class Changes(msgspec.Struct, frozen=True, array_like=True):
+class RevisionSummary(msgspec.Struct, frozen=True, array_like=True):
     """What revisions have changed about a reservation. The original is revision 1."""
 
     digest: str  # of the current revision's text
     last_id: int  # the highest id that a workload has had
-    confirmed: Mapping[str, Share]  # the capacity that farmers have confirmed, by node
+    confirmed: Mapping[str, NodeCharge]  # the capacity that farmers have confirmed, by node
     current: int = 1  # the revision that is in effect
     latest: int = 1  # the last one that the customer signed
     since: int = 0  # when the current one took effect; 0 for revision 1
-    stamps: Mapping[tuple[str, int], Stamp] = {}  # by node and workload
+    stamps: Mapping[tuple[str, int], WorkloadVersion] = {}  # by node and workload
     removed: tuple[int, ...] = ()  # workloads that the current one lacks, and their nodes have not deleted yet
-    growths: tuple[Growth, ...] = ()
-    declined: Answer | None = None  # the answer of the farmer who declined the latest one
+    growths: tuple[CapacityIncrease, ...] = ()
+    declined: Approval | None = None  # the answer of the farmer who declined the latest one
     signers: tuple[int, ...] = ()  # who signed the current one, without farmers
 
 
-class Consent(msgspec.Struct, frozen=True, array_like=True):
+class RenewalConsent(msgspec.Struct, frozen=True, array_like=True):
     """A standing signature for renewals."""
 
     number: int  # it rises with each signature of its signer; 0 for that of an order which renews from a balance
@@ -164,8 +164,8 @@ class Consent(msgspec.Struct, frozen=True, array_like=True):
 class Renewal(msgspec.Struct, frozen=True, array_like=True):
     """Who has agreed to renewals, and what became of the latest one."""
 
-    consents: Mapping[int, Consent] = {}  # by signer
-    declines: Mapping[int, tuple[Answer, int]] = {}  # by farmer, each with her end at that time
+    consents: Mapping[int, RenewalConsent] = {}  # by signer
+    declines: Mapping[int, tuple[Approval, int]] = {}  # by farmer, each with the end of that part at that time
     request: int = 0  # the number of the latest request that was a renewal
     renewed_end: int = 0  # the end that it was to move; a later request for no more than that withdraws it
     deferred: int = 0  # the end that it asked for, if a growth has withdrawn it
@@ -173,7 +173,7 @@ class Renewal(msgspec.Struct, frozen=True, array_like=True):
     not_before: int = 0  # the earliest time of the next attempt
 
 
-class Stage(NamedTuple):
+class ProgressPhase(NamedTuple):
     """What a node has sent with its progress message for a workload."""
 
     phase: str = ""
@@ -181,48 +181,48 @@ class Stage(NamedTuple):
 
 
 class Terms(msgspec.Struct, frozen=True, array_like=True):
-    """What changed about a reservation after its registration. It is empty for most."""
+    """What has changed about a reservation since its registration: prices, extensions, suspensions, revisions."""
 
     owners: Mapping[str, int] = {}  # the farmer of each node, if there are several farmers
     prices: tuple[Price, ...] = ()
-    requests: tuple[Request, ...] = ()
-    agreed: tuple[Answer, ...] = ()  # of co-signers, to the latest request
-    paid: tuple[Answer, ...] = ()  # of farmers; for number 0 only what came too late, the others are signatures
-    declined: tuple[Answer, ...] = ()
+    requests: tuple[ExtensionRequest, ...] = ()
+    approvals: tuple[Approval, ...] = ()  # of co-signers, to the latest request
+    paid: tuple[Approval, ...] = ()  # of farmers; for number 0 only what came too late, the others are signatures
+    declined: tuple[Approval, ...] = ()
     ends: Mapping[int, int] = {}  # the extended end, by farmer
-    stopped: Mapping[int, int] = {}  # since when the workloads at a farmer's nodes are to be deleted
-    lost: Mapping[str, tuple[int, int]] = {}  # when each node was marked as lost, and ``len(paid)`` then
+    stop_times: Mapping[int, int] = {}  # since when the workloads at a farmer's nodes are to be deleted
+    lost_nodes: Mapping[str, tuple[int, int]] = {}  # when each node was marked as lost, and ``len(paid)`` then
     retries: tuple[tuple[str, int], ...] = ()  # nodes and workloads that are deleted first, and then run again
-    returned: tuple[tuple[int, int], ...] = ()  # farmer and number of each full refund that earlier versions stored
-    dropped: tuple[str, ...] = ()  # lost nodes that were refunded, and have to delete everything
+    old_refunds: tuple[tuple[int, int], ...] = ()  # farmer and number of each full refund that earlier versions stored
+    refunded_nodes: tuple[str, ...] = ()  # lost nodes that were refunded, and have to delete everything
     rates: Mapping[str, tuple[int, str]] = {}  # the farm and the price for 30 days of each node that costs something
-    priced: int = 0  # from when its prices count; 0 for its epoch, unless it has a grace period
+    priced_from: int = 0  # from when its prices count; 0 for its epoch, unless it has a grace period
     delay: int = 0  # the seconds by which its first end moved, as it had to wait
     free: tuple[int, ...] = ()  # the farmers at whose nodes it costs nothing
-    accepted: tuple[Acceptance, ...] = ()
-    gone: Mapping[str, int] = {}  # when lost nodes were marked, once their refund stands even if they come back
+    accepted: tuple[AutoAcceptance, ...] = ()
+    final_losses: Mapping[str, int] = {}  # when lost nodes were marked, once their refund stands even if they come back
     repaid: tuple[Repayment, ...] = ()
     holds_until: int = 0  # when it stops holding capacity, names and ports if it is unpaid; 0 for never
     is_released: bool = False  # whether that has happened
-    lag: int = 0  # the seconds by which deadlines were behind ``priced``, after a clock jump
+    lag: int = 0  # the seconds by which deadlines were behind ``priced_from``, after a clock jump
     name: str = ""  # of its signed text
     tariffs: Mapping[int, tuple[str, ...]] = {}  # the unit prices of each farm at registration
-    changes: Changes | None = None  # None until its customer signs a revision
+    changes: RevisionSummary | None = None  # None until its customer signs a revision
     sites: Sites = ()  # what the current revision publishes
-    grace: int = 0  # the seconds for which its farms keep its data after the expiry; see `Case.grace_of`
+    grace: int = 0  # the seconds for which its farms keep its data after the expiry; see `ReservationState.grace_of`
     suspended: tuple[int, ...] = ()  # the farmers at whose nodes it has expired, and is in its grace period
-    kept: Mapping[int, int] = {}  # until when its data was promised while an extension waited, by farmer
+    kept_until: Mapping[int, int] = {}  # until when its data was promised while an extension waited, by farmer
     replaces: int = 0  # the reservation that it was moved or restored from
     backups: BackupRecord | None = None  # None if it never had any
     grace_delays: Mapping[int, int] = {}  # the seconds by which outages have postponed a deletion, by farmer
     is_private: bool = False  # whether all its farms were private, and accepted its customer, at its registration
-    suspensions: tuple[Suspension, ...] = ()  # while one lasts, its farmer is in ``suspended`` and ``kept``, too
-    closed: tuple[str, ...] = ()  # the gateways that have to delete its networks during a suspension
-    pauses: Mapping[str, Pause] = {}  # by node
+    suspensions: tuple[Suspension, ...] = ()  # while one lasts, its farmer is in ``suspended`` and ``kept_until``, too
+    closed_gateways: tuple[str, ...] = ()  # the gateways that have to delete its networks during a suspension
+    pauses: Mapping[str, NodePause] = {}  # by node
     renewal: Renewal | None = None  # None until somebody signs for renewals
-    refusing: tuple[str, ...] = ()  # its nodes whose farms refuse its customer
+    refusing_nodes: tuple[str, ...] = ()  # its nodes whose farms refuse its customer
     # By node and workload. They count only beside a `Progress`, and stand here so that earlier versions skip them.
-    stages: Mapping[tuple[str, int], Stage] = {}
+    progress_phases: Mapping[tuple[str, int], ProgressPhase] = {}
 
     def find_suspension(self, farmer: int) -> Suspension | None:
         """Return the suspension of a farmer's part that was not resumed, also if it has led to the deletion."""

@@ -10,7 +10,7 @@ from ..reservation._formats import is_private, parse_gwid, read_address
 from ._workloads import WorkloadStatus, collect_addresses
 
 
-class Answers(NamedTuple):
+class WorkloadAddresses(NamedTuple):
     """Where running workloads can be reached; as ``http://10.20.1.2``, ``10.20.1.3:5432`` or ``10.20.1.4``."""
 
     inside: list[str]  # from the customer's network
@@ -22,14 +22,14 @@ def is_answering(workload: WorkloadStatus | StatusWorkload) -> bool:
     return workload.status == "ok" and not (workload.done or workload.stopped or workload.offline)
 
 
-def answers_at(data: Data, workloads: Iterable[WorkloadStatus | StatusWorkload]) -> Answers:
+def answers_at(data: Data, workloads: Iterable[WorkloadStatus | StatusWorkload]) -> WorkloadAddresses:
     """Return where the workloads that run can be reached. One with a public address has both.
 
     A container has an entry for each port: with ``http://`` where its node saw HTTP answer. If no port is known, it has
     its address alone. One that is stopped or offline, or a job that is done, has none.
     """
     assigned = collect_addresses(data)
-    answers = Answers(inside=[], outside=[])
+    answers = WorkloadAddresses(inside=[], outside=[])
     for workload in workloads:
         if not is_answering(workload):
             continue

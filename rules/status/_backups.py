@@ -6,7 +6,7 @@ from ...common.words import time_left
 from ...models.replies import StatusBackup, StatusWorkload
 from ..lifecycle._backing_up import is_backup_overdue
 from ..reservation._backups import BackupRecord, EarlierRepository, Snapshot
-from ..reservation._case import Case, with_fields
+from ..reservation._state import ReservationState, with_fields
 from ._phases import read_damage
 from ._workloads import WorkloadStatus
 
@@ -30,7 +30,7 @@ class BackupStatus(msgspec.Struct, frozen=True):
     damage: str = ""
 
 
-def build_backup_status(case: Case, now: int) -> BackupStatus:
+def build_backup_status(case: ReservationState, now: int) -> BackupStatus:
     """Return the status of a reservation's backups. The snapshots stay listed when it has ended, or they are off."""
     record = case.terms.backups or BackupRecord()
     kept = BackupStatus(

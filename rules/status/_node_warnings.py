@@ -2,7 +2,7 @@
 
 from ..hosting._offers import Availability
 from ..lifecycle._task_kinds import NODE_WARNINGS
-from ..reservation._case import with_fields
+from ..reservation._state import with_fields
 
 _MAX_BOOT_IDS = 4
 _CLONE_REASON = "The server has found two machines with the key of this node, so an app can run twice"

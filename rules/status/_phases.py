@@ -10,7 +10,7 @@ from ...models.documents import Result
 from ..hosting._uploads import AWAITS_UPLOAD
 from ..reservation._backups import DAMAGED, REPAIRED
 from ..reservation._options import ContainerReport
-from ..reservation._terms import Stage
+from ..reservation._terms import ProgressPhase
 
 LATE = "it is late: "
 RESTARTING = "its node is starting it again"
@@ -25,7 +25,12 @@ _OWN_WORDS = re.compile(
 
 
 def decide_run(
-    status: str, message: str, revision: int, result: Result | None, report: ContainerReport, stage: Stage | None
+    status: str,
+    message: str,
+    revision: int,
+    result: Result | None,
+    report: ContainerReport,
+    stage: ProgressPhase | None,
 ) -> tuple[str, int]:
     """Return the phase and the running revision of a workload that some ``revision`` has last changed.
 

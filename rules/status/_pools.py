@@ -17,7 +17,7 @@ _NAMED_APPS = 3
 
 
 class PoolApp(msgspec.Struct, frozen=True):
-    """The MiB that one app uses."""
+    """The MiB of disk and memory that one app uses in the pool of its node."""
 
     reservation_id: int
     name: str
@@ -25,8 +25,8 @@ class PoolApp(msgspec.Struct, frozen=True):
     disk: int
 
 
-class Pool(msgspec.Struct, frozen=True):
-    """A node's last report, in MiB. ``models/_replies.toml`` describes its fields."""
+class PoolUsage(msgspec.Struct, frozen=True):
+    """What the apps use of a node's shared pool of disk and memory, in MiB. ``models/_replies.toml`` has its fields."""
 
     cores: int
     memory: int

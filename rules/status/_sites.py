@@ -7,9 +7,9 @@ import msgspec
 from ..hosting._networks import node_address
 from ..hosting._offers import AVAILABLE, Availability
 from ..hosting._sites import find_target, is_below, proof_of
-from ..reservation._case import Case
 from ..reservation._formats import format_gwid
 from ..reservation._reports import list_tls_sites, read_served_urls
+from ..reservation._state import ReservationState
 from ._workloads import WorkloadStatus
 
 
@@ -30,7 +30,7 @@ class SiteStatus(msgspec.Struct, frozen=True):
 
 
 def site_statuses(
-    case: Case, workloads: Sequence[WorkloadStatus], nodes: Mapping[str, Availability]
+    case: ReservationState, workloads: Sequence[WorkloadStatus], nodes: Mapping[str, Availability]
 ) -> list[SiteStatus]:
     """Return the status of each name, given that of the workloads and the offers of the gateways."""
     reservation = case.reservation
@@ -61,7 +61,7 @@ def site_statuses(
     return statuses
 
 
-def _find_proxy(case: Case, network_id: int, node_id: str) -> str:
+def _find_proxy(case: ReservationState, network_id: int, node_id: str) -> str:
     for network in case.reservation.data_reservation.networks:
         for resource in network.network_resources:
             if (network.workload_id, resource.node_id) == (network_id, node_id):

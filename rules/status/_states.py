@@ -10,10 +10,10 @@ from typing import NamedTuple
 from ...models.documents import Data, Result
 from ...models.replies import ReservationWithStatus, StatusWorkload
 from ..lifecycle._tasks import SIGNING
-from ..reservation._case import Case, Placement
 from ..reservation._enums import NextAction
 from ..reservation._partial_ends import has_only_gateways_left
 from ..reservation._reports import read_served_urls
+from ..reservation._state import Placement, ReservationState
 from ..reservation._suspensions import is_wholly_suspended
 from ._backups import build_backup_status, is_failed_backup
 from ._workloads import WorkloadStatus, is_stopped, refine_status, statuses_of
@@ -58,7 +58,7 @@ _OF_STATUS = {
 }
 
 
-class States(NamedTuple):
+class AppStates(NamedTuple):
     """How an app and its workloads are doing."""
 
     app: RunState
@@ -66,18 +66,18 @@ class States(NamedTuple):
     workloads: Sequence[RunState]  # the state for each of these
 
 
-def decide_states(case: Case, offline: Collection[str] = ()) -> States:
+def decide_states(case: ReservationState, offline: Collection[str] = ()) -> AppStates:
     """Return how a reservation is doing, given its nodes that are offline."""
     statuses = statuses_of(case, offline)
     states = [
         _decide_state(case, placement, result, status, is_offline=status.node_id in offline)
         for (placement, result), status in zip(case.reports(), statuses, strict=True)
     ]
-    return States(_decide_app_state(case, statuses, states), statuses, states)
+    return AppStates(_decide_app_state(case, statuses, states), statuses, states)
 
 
 def _decide_state(
-    case: Case, placement: Placement, result: Result | None, status: WorkloadStatus, *, is_offline: bool
+    case: ReservationState, placement: Placement, result: Result | None, status: WorkloadStatus, *, is_offline: bool
 ) -> RunState:
     if case.state in SIGNING:
         return RunState.WAITING
@@ -115,7 +115,9 @@ def _judge_report(workload: WorkloadStatus | StatusWorkload) -> RunState:
     return RunState.RUNNING
 
 
-def _decide_app_state(case: Case, statuses: Sequence[WorkloadStatus], states: Sequence[RunState]) -> RunState:
+def _decide_app_state(
+    case: ReservationState, statuses: Sequence[WorkloadStatus], states: Sequence[RunState]
+) -> RunState:
     if case.state in SIGNING:
         return RunState.WAITING
     if case.state is not NextAction.deploy or has_only_gateways_left(case):

@@ -12,9 +12,9 @@ from typing import NamedTuple
 from ...common.words import brief
 from ...errors import Conflict, printable
 from ..hosting._data_layout import find_mountpoint, has_database_name
-from ..reservation._case import WorkloadRef
 from ..reservation._formats import read_local_id
 from ..reservation._options import WorkloadOptions
+from ..reservation._state import WorkloadRef
 
 _COMPLETED = "service_completed_successfully"
 _OTHER_DATABASES = (".db3", ".s3db", ".duckdb")
@@ -29,7 +29,7 @@ class _Writer(NamedTuple):
     is_database: bool  # otherwise its name does not tell
 
 
-class Rivals(NamedTuple):
+class ConflictingWriters(NamedTuple):
     """Two services that write one file."""
 
     first: _Writer
@@ -65,7 +65,7 @@ def list_awaited_jobs(name: str, needs: Mapping[str, Mapping[str, str]]) -> set[
     return jobs
 
 
-def list_rivals(workloads: Sequence[WorkloadRef]) -> Iterator[Rivals]:
+def list_rivals(workloads: Sequence[WorkloadRef]) -> Iterator[ConflictingWriters]:
     """Yield the services with a file in common that is, or may be, a database. One that waits for a job is no rival."""
     options = {ref.workload_id: ref.options for ref in workloads if ref.options}
     services = [(ref, ref.options) for ref in workloads if ref.is_service and ref.options]
@@ -78,7 +78,7 @@ def list_rivals(workloads: Sequence[WorkloadRef]) -> Iterator[Rivals]:
         for first, second in combinations(sorted(writers)[:_MAX_WRITERS], 2):
             take_turns = first.service in list_jobs(second.service) or second.service in list_jobs(first.service)
             if first.service != second.service and first.log != second.log and not take_turns:
-                yield Rivals(first, second)
+                yield ConflictingWriters(first, second)
 
 
 def refuse_new_rivals(workloads: Sequence[WorkloadRef], running: Sequence[WorkloadRef] = ()) -> None:

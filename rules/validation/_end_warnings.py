@@ -14,11 +14,11 @@ from ..lifecycle._renewing import (
 from ..lifecycle._states import next_deadline
 from ..money._due import LAST_YEAR
 from ..money._shares import is_larger
-from ..reservation._case import Case
 from ..reservation._enums import NextAction, Purpose
 from ..reservation._partial_ends import has_ended_on, has_only_gateways_left, list_lapsed_gateways
 from ..reservation._quorum import quorum
-from ..reservation._relatives import Relatives
+from ..reservation._relatives import RelatedReservations
+from ..reservation._state import ReservationState
 from ..reservation._suspensions import list_open_suspensions
 from ._warnings import Wording
 
@@ -35,7 +35,9 @@ def ends_too_early(store_end: int, app_end: int, now: int, *, is_private: bool) 
     return store_end < app_end - _TOLERANCE
 
 
-def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int = 0, now: int = 0) -> Iterator[str]:
+def warn_of_ends(
+    case: ReservationState, relatives: RelatedReservations, wording: Wording, until: int = 0, now: int = 0
+) -> Iterator[str]:
     """Yield the warnings of a deployed reservation. ``until`` is an end that its customer is about to request."""
     if case.state is not NextAction.deploy:
         return
@@ -65,7 +67,7 @@ def warn_of_ends(case: Case, relatives: Relatives, wording: Wording, until: int 
         )
 
 
-def _warn_of_renewals(case: Case, wording: Wording) -> Iterator[str]:
+def _warn_of_renewals(case: ReservationState, wording: Wording) -> Iterator[str]:
     """Yield which parts of an app that renews itself are left out, or wait."""
     renewed = list_last_ends(case)
     for farmer in case.running_farmers():
@@ -75,7 +77,9 @@ def _warn_of_renewals(case: Case, wording: Wording) -> Iterator[str]:
         yield "its extension waits for payment; on its last day, a renewal replaces that if a balance or rule takes it"
 
 
-def _warn_of_app(store: Case, store_end: int, app: Case, wording: Wording, now: int) -> Iterator[str]:
+def _warn_of_app(
+    store: ReservationState, store_end: int, app: ReservationState, wording: Wording, now: int
+) -> Iterator[str]:
     """Yield a warning if a store ends before an app whose backups it keeps."""
     subject = f"it keeps the backups of {_name(app, wording)}"
     if ends_too_early(store_end, app.ends, now, is_private=store.terms.is_private):
@@ -84,7 +88,7 @@ def _warn_of_app(store: Case, store_end: int, app: Case, wording: Wording, now: 
         yield f"{subject}, which renews itself; let the store renew, too"
 
 
-def _warn_of_store(store: Case, app_end: int, wording: Wording, now: int) -> Iterator[str]:
+def _warn_of_store(store: ReservationState, app_end: int, wording: Wording, now: int) -> Iterator[str]:
     """Yield a warning if the store of an app cannot be reached, or ends before the app."""
     store_end = compute_last_end(store)
     subject = f"its store {_name(store, wording)}"
@@ -103,10 +107,10 @@ def _warn_of_store(store: Case, app_end: int, wording: Wording, now: int) -> Ite
         yield f"{subject} ends first, at {wording.time(store_end)}, with all its backups; {advice}"
 
 
-def _warn_of_farmers(case: Case, wording: Wording) -> Iterator[str]:
+def _warn_of_farmers(case: ReservationState, wording: Wording) -> Iterator[str]:
     """Yield which farmers refuse its customer, and why they have paused its nodes."""
-    for farmer in dict.fromkeys(map(case.owner_of, case.terms.refusing)):
-        if farmer not in case.terms.stopped:
+    for farmer in dict.fromkeys(map(case.owner_of, case.terms.refusing_nodes)):
+        if farmer not in case.terms.stop_times:
             yield f"{wording.person(farmer)} refuses this customer, so it cannot be extended or enlarged there"
     for node_id, pause in case.terms.pauses.items():
         if has_ended_on(case, node_id):
@@ -118,14 +122,14 @@ def _warn_of_farmers(case: Case, wording: Wording) -> Iterator[str]:
             yield f"{subject} is paused ({pause.reason})"
 
 
-def _get_planned_end(case: Case) -> int:
+def _get_planned_end(case: ReservationState) -> int:
     """Return the end of a reservation, or that of its waiting extension."""
     if case.terms.requests and quorum(case, Purpose.extend_paid).missing:
         return case.terms.requests[-1].until
     return case.ends
 
 
-def _name(case: Case, wording: Wording) -> str:
+def _name(case: ReservationState, wording: Wording) -> str:
     """Return what a warning calls another reservation, as ``vault (reservation 1)``; at a private farm, ``vault``."""
     if case.terms.name and case.terms.is_private:
         return case.terms.name

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 
 from ...errors import Problem
 from ..hosting._signed_text import AWAITS_DATA, read_awaits_data
-from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
+from ..reservation._state import WorkloadRef
 
 FILL_FEATURE = "fill"
 NOT_FILLED = "it has not got all of its data from Docker yet; repeat up --from-docker, or delete it with down -v"

@@ -14,7 +14,6 @@ from ..hosting._data_copies import (
 )
 from ..hosting._offers import AVAILABLE, Availability
 from ..lifecycle._backing_up import describe_long_pause
-from ..reservation._case import Case, is_deletion, workloads_of
 from ..reservation._enums import NextAction
 from ..reservation._formats import Gwid, format_gwid, read_gwid, read_local_id
 from ..reservation._options import FileConflict
@@ -26,6 +25,7 @@ from ..reservation._reports import (
     list_tls_sites,
     report_of,
 )
+from ..reservation._state import ReservationState, is_deletion, workloads_of
 from ..status._backups import build_backup_status
 from ._common_files import list_rivals
 from ._known import iter_foreign_mounts, list_foreign_members
@@ -38,7 +38,7 @@ class Wording:
         """Return the word for ``container``, ``volume``, ``machine``, ``node`` or ``interactive``."""
         return word
 
-    def label(self, case: Case, workload_id: int) -> str:
+    def label(self, case: ReservationState, workload_id: int) -> str:
         """Return what follows the noun of a workload."""
         return label_of(case, workload_id)
 
@@ -64,8 +64,8 @@ _Lent = Gwid | str  # a volume, or the name of a network
 
 
 def warnings_of(
-    case: Case,
-    others: Iterable[Case],
+    case: ReservationState,
+    others: Iterable[ReservationState],
     *,
     nodes: Mapping[str, Availability] = MappingProxyType({}),
     offline: Mapping[str, int] = MappingProxyType({}),
@@ -113,7 +113,7 @@ def warnings_of(
     return list(dict.fromkeys(warnings))
 
 
-def label_of(case: Case, workload_id: int) -> str:
+def label_of(case: ReservationState, workload_id: int) -> str:
     """Return the id of a workload with its name, as ``7-2 (db)``; as ``2 (db)`` before the registration.
 
     At a private farm, the name is enough.
@@ -125,14 +125,14 @@ def label_of(case: Case, workload_id: int) -> str:
     return f"{number} ({name})" if name else number
 
 
-def warn_of_certificates(case: Case, word_time: Callable[[int], str]) -> Iterator[str]:
+def warn_of_certificates(case: ReservationState, word_time: Callable[[int], str]) -> Iterator[str]:
     """Yield a warning for each public name whose certificate was not renewed in time."""
     for name, end in list_ending_certificates(case).items():
         advice = "check its DNS records; on its gateway, node doctor prints the reason"
         yield f"the certificate of {name} was not renewed, and ends at {word_time(end)}; {advice}"
 
 
-def warn_of_taken_ports(case: Case, wording: Wording = _PROTOCOL) -> Iterator[str]:
+def warn_of_taken_ports(case: ReservationState, wording: Wording = _PROTOCOL) -> Iterator[str]:
     """Yield a warning for each open port at which another program listens by now."""
     for workload_id, port, program in list_taken_ports(case):
         rival = f"the program {printable(brief(program, 40))}" if program else "another program"
@@ -154,7 +154,7 @@ def _warn_of_nodes(nodes: Iterable[Availability], wording: Wording) -> Iterator[
             yield f"no name server of its {noun} answers; on that machine, node doctor prints the fix"
 
 
-def _warn_of_full_volumes(case: Case, wording: Wording) -> Iterator[str]:
+def _warn_of_full_volumes(case: ReservationState, wording: Wording) -> Iterator[str]:
     """Yield a warning for each volume that is nearly full."""
     for workload_id, used_up in full_volumes(case).items():
         volume = f"{wording.noun('volume')} {wording.label(case, workload_id)}"
@@ -162,7 +162,7 @@ def _warn_of_full_volumes(case: Case, wording: Wording) -> Iterator[str]:
         yield f"{volume} {problem}; make it larger, or delete files"
 
 
-def _warn_of_backups(case: Case, now: int, wording: Wording) -> Iterator[str]:
+def _warn_of_backups(case: ReservationState, now: int, wording: Wording) -> Iterator[str]:
     """Yield a warning if the backup is overdue, if the latest has failed, and if its pause nears the limit."""
     backup = build_backup_status(case, now)
     if backup.overdue:
@@ -174,7 +174,9 @@ def _warn_of_backups(case: Case, now: int, wording: Wording) -> Iterator[str]:
         yield f"{long_pause}; allow a longer pause, with up --max-pause or in the settings of its backups"
 
 
-def _warn_of_shared_volumes(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
+def _warn_of_shared_volumes(
+    case: ReservationState, others: Sequence[ReservationState], wording: Wording
+) -> Iterator[str]:
     """Yield a warning for each container that mounts a volume which a container of another reservation mounts."""
     theirs = {volume: (other, workload_id) for other in others for volume, workload_id in _iter_writers(other)}
     if not theirs:
@@ -187,7 +189,7 @@ def _warn_of_shared_volumes(case: Case, others: Sequence[Case], wording: Wording
             yield f"{both} both write to {noun} {wording.disk(volume)}; two databases on one {noun} lose data"
 
 
-def _iter_writers(case: Case) -> Iterator[tuple[Gwid, int]]:
+def _iter_writers(case: ReservationState) -> Iterator[tuple[Gwid, int]]:
     """Yield the volumes that services mount, each with the id of the container, unless it is done or deleted."""
     ended = {
         placement.workload_id for placement, result in case.reports() if is_deletion(result) or report_of(result).done
@@ -203,7 +205,7 @@ def _iter_writers(case: Case) -> Iterator[tuple[Gwid, int]]:
                 yield volume, container.workload_id
 
 
-def _warn_of_image_volumes(case: Case, wording: Wording) -> Iterator[str]:
+def _warn_of_image_volumes(case: ReservationState, wording: Wording) -> Iterator[str]:
     """Yield a warning for each container whose image or program keeps data outside of its volumes."""
     if not case.reservation.results:
         return
@@ -267,7 +269,7 @@ def describe_files_beside(who: str, files: Sequence[str]) -> str:
     return f"{who} keeps {listed} beside a mounted file, and in no backup; if that is data, put it on a volume"
 
 
-def _warn_of_terminals(case: Case, nodes: Mapping[str, Availability], wording: Wording) -> Iterator[str]:
+def _warn_of_terminals(case: ReservationState, nodes: Mapping[str, Availability], wording: Wording) -> Iterator[str]:
     """Yield one warning for the containers that ask for a terminal, as the model does by default, and get none."""
     labels = [
         wording.label(case, container.workload_id)
@@ -284,7 +286,7 @@ def _warn_of_terminals(case: Case, nodes: Mapping[str, Availability], wording: W
         yield f"{field} gives {who} no terminal: the image's program runs as usual, and you can read its logs"
 
 
-def _warn_of_borrowing(case: Case, others: Sequence[Case], wording: Wording) -> Iterator[str]:
+def _warn_of_borrowing(case: ReservationState, others: Sequence[ReservationState], wording: Wording) -> Iterator[str]:
     """Yield who uses a reservation's volumes and networks, and which borrowed ones end before it does."""
     lent = set(_iter_lendable(case)) if others else set()
     ends: dict[tuple[_Lent, str], int] = {}
@@ -306,7 +308,7 @@ def _format_lent(lent: _Lent, wording: Wording) -> str:
     return f"network {lent}" if isinstance(lent, str) else f"{wording.noun('volume')} {wording.disk(lent)}"
 
 
-def _iter_lendable(case: Case) -> Iterator[tuple[_Lent, str]]:
+def _iter_lendable(case: ReservationState) -> Iterator[tuple[_Lent, str]]:
     """Yield the volumes and networks of a reservation, each with its node."""
     data = case.reservation.data_reservation
     for volume in data.volumes:
@@ -316,7 +318,7 @@ def _iter_lendable(case: Case) -> Iterator[tuple[_Lent, str]]:
             yield network.name, resource.node_id
 
 
-def _iter_borrowed(case: Case) -> Iterator[tuple[str, int, _Lent, str]]:
+def _iter_borrowed(case: ReservationState) -> Iterator[tuple[str, int, _Lent, str]]:
     """Yield each use of another reservation's volume or network: the user's kind and id, what it uses, the node."""
     data = case.reservation.data_reservation
     for _, container, gwid in iter_foreign_mounts(data):

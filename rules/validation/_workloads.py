@@ -9,9 +9,9 @@ from ...models.documents import Capacity, Container
 from ...schema import NOT_SET
 from ..hosting._offers import check_availability
 from ..reservation import _formats as formats
-from ..reservation._case import WorkloadRef
 from ..reservation._enums import WorkloadKind
 from ..reservation._settings import Settings
+from ..reservation._state import WorkloadRef
 from ._known import KnownEntries
 
 _MAX_NODE_ID_LENGTH = 255  # the maximum length of a node id in bytes of UTF-8, as it is a key in the store

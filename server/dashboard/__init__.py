@@ -5,6 +5,6 @@ Begin with `_routes`, which names the template and the function for each address
 """
 
 from ._routes import dashboard_routes, missing_page
-from .page._site import Site
+from .page._site import Dashboard
 
-__all__ = ["Site", "dashboard_routes", "missing_page"]
+__all__ = ["Dashboard", "dashboard_routes", "missing_page"]

@@ -61,7 +61,7 @@ from .order._page import order_page
 from .order._secrets import after_login
 from .page._menu import menu_of, plain_menu
 from .page._node_state import NodeKind
-from .page._site import Download, PageData, PageRequest, Redirect, Site, path_of
+from .page._site import Dashboard, Download, PageData, PageRequest, Redirect, path_of
 from .page._state import OF_NODE
 
 _SLASH = "\0"
@@ -97,7 +97,7 @@ _Page = Callable[[PageRequest], PageData]
 _STATUS = {"input": 400, "permission": 403, "not_found": 404, "conflict": 409}
 
 
-def dashboard_routes(site: Site) -> list[BaseRoute]:
+def dashboard_routes(site: Dashboard) -> list[BaseRoute]:
     """Return the routes of all pages and static files."""
     pages = _Pages(site)
     return [
@@ -165,7 +165,7 @@ def _farmers_routes(pages: _Pages) -> list[Route]:
     ]
 
 
-def missing_page(site: Site) -> Callable[[Request], Awaitable[Response]]:
+def missing_page(site: Dashboard) -> Callable[[Request], Awaitable[Response]]:
     """Return the handler that renders the 404 page."""
 
     def make(page: PageRequest) -> PageData:
@@ -187,7 +187,7 @@ class _Cached(StaticFiles):
 class _Pages:
     """Renders the pages."""
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Dashboard) -> None:
         self._site = site
 
     def _render(self, template: str, data: PageData) -> str:

@@ -3,8 +3,8 @@
 Start with `_connection`, which reads commands and answers them in order. `_commands` dispatches them.
 """
 
-from ._connection import Connection, Connections
+from ._connection import GedisConnection, GedisConnections
 from ._own_calls import string_arguments
 from ._resp import error_line
 
-__all__ = ["Connection", "Connections", "error_line", "string_arguments"]
+__all__ = ["GedisConnection", "GedisConnections", "error_line", "string_arguments"]

@@ -11,10 +11,10 @@ from ...engine import Role
 from ...engine.runtime._admission import needs_admission
 from ...errors import InputError, PermissionDenied, WorkloadManagerError
 from .._grants import Grant
-from .._state import MAX_NAME_LENGTH, Route
+from .._state import MAX_NAME_LENGTH, CommandRoute
 from ._own_calls import OWN_CALLS
 from ._resp import OK, PONG, Format, Reply, bulk, reply, verbatim
-from ._session import Pending, Session
+from ._session import GedisSession, PendingCommand
 
 logger = logging.getLogger(__name__)
 
@@ -32,14 +32,14 @@ _NO_TRANSACTION = (
 
 
 @dataclass
-class Refused(Exception):
+class RedisRefusal(Exception):
     """An error with the code by which Redis libraries know it."""
 
     code: str
     error: WorkloadManagerError
 
 
-def handle(session: Session, command: list[bytes]) -> Pending:
+def handle(session: GedisSession, command: list[bytes]) -> PendingCommand:
     """Answer a command, or prepare the message for its actor. Errors are answers too: nothing is raised."""
     session.state.figures.commands += 1
     route = session.state.names.find(command[0])
@@ -47,17 +47,17 @@ def handle(session: Session, command: list[bytes]) -> Pending:
         answer = session.prepare(route, command) if route and not session.in_transaction else _answer(session, command)
     except Exception as error:  # noqa: BLE001 - a client can send anything
         answer = _refusal(session, error, command[0][:MAX_NAME_LENGTH].lower(), route)
-    return Pending(answer) if isinstance(answer, bytes) else answer
+    return PendingCommand(answer) if isinstance(answer, bytes) else answer
 
 
-def _answer(session: Session, command: list[bytes]) -> bytes | Pending:
+def _answer(session: GedisSession, command: list[bytes]) -> bytes | PendingCommand:
     """Answer a command that is not the call of an actor."""
     name = command[0][:MAX_NAME_LENGTH].lower()
     if session.in_transaction and name not in (b"quit", b"reset"):
         session.in_transaction = name not in (b"exec", b"discard")
         if name == b"discard":
             return OK
-        raise Refused("EXECABORT" if name == b"exec" else "ERR", InputError(_NO_TRANSACTION))
+        raise RedisRefusal("EXECABORT" if name == b"exec" else "ERR", InputError(_NO_TRANSACTION))
     if answer := COMMANDS.get(name):
         return answer(session, command[1:])
     if name.startswith(_CONFIGURE):
@@ -65,11 +65,11 @@ def _answer(session: Session, command: list[bytes]) -> bytes | Pending:
     raise session.state.names.unknown(command[0], COMMANDS)
 
 
-def _refusal(session: Session, error: Exception, name: bytes, route: Route | None) -> bytes:
+def _refusal(session: GedisSession, error: Exception, name: bytes, route: CommandRoute | None) -> bytes:
     """Count a command that was refused before it reached an actor, and return the reply. Nothing of it is kept."""
     call = route.call.name if route else brief(name.decode("ascii", "replace"))
     code = "ERR"
-    if isinstance(error, Refused):
+    if isinstance(error, RedisRefusal):
         code = error.code
         error = error.error
     elif isinstance(error, PermissionDenied) and session.caller.role is Role.stranger:
@@ -83,25 +83,25 @@ def _refusal(session: Session, error: Exception, name: bytes, route: Route | Non
     return session.error_reply(error, call, code)
 
 
-def _ping(session: Session, argv: list[bytes]) -> bytes:
+def _ping(session: GedisSession, argv: list[bytes]) -> bytes:
     _check_count(argv, "PING", 0, 1)
     return _echo(session, argv) if argv else PONG
 
 
-def _echo(_session: Session, argv: list[bytes]) -> bytes:
+def _echo(_session: GedisSession, argv: list[bytes]) -> bytes:
     _check_count(argv, "ECHO", 1, 1)
     if len(argv[0]) > _MAX_ECHO_LENGTH:
         raise InputError(f"ECHO takes at most {_MAX_ECHO_LENGTH} bytes")
     return bulk(argv[0])
 
 
-def _auth(session: Session, argv: list[bytes]) -> bytes:
+def _auth(session: GedisSession, argv: list[bytes]) -> bytes:
     _check_count(argv, "AUTH", 1, 2)
     _log_in(session, argv)
     return OK
 
 
-def _log_in(session: Session, argv: list[bytes]) -> None:
+def _log_in(session: GedisSession, argv: list[bytes]) -> None:
     """Give the connection the role of a secret. If the name before the secret is a role, it must be the same one."""
     access = session.state.access
     if not session.state.gedis.secrets and session.anonymous.role is Role.guest:
@@ -114,15 +114,15 @@ def _log_in(session: Session, argv: list[bytes]) -> None:
             session.count_failed_login()
         status = "not logged in" if session.caller == session.anonymous else f"still logged in as {session.caller}"
         error.message += f"; you are {status}"
-        raise Refused("WRONGPASS", error) from error
+        raise RedisRefusal("WRONGPASS", error) from error
 
 
-def _hello(session: Session, argv: list[bytes]) -> bytes:
+def _hello(session: GedisSession, argv: list[bytes]) -> bytes:
     protocol = session.protocol
     login = list[bytes]()
     name = session.name
     if argv and argv[0] not in (b"2", b"3"):
-        raise Refused("NOPROTO", InputError("the server speaks version 2 and 3 of the Redis protocol"))
+        raise RedisRefusal("NOPROTO", InputError("the server speaks version 2 and 3 of the Redis protocol"))
     if argv:
         protocol = int(argv.pop(0))
     while argv:
@@ -142,7 +142,7 @@ def _hello(session: Session, argv: list[bytes]) -> bytes:
     return reply({**fields, "id": session.number, "mode": "standalone", "role": "master", "modules": []}, protocol)
 
 
-def _client(session: Session, argv: list[bytes]) -> bytes:
+def _client(session: GedisSession, argv: list[bytes]) -> bytes:
     match [argument.lower() for argument in argv[:1]], argv[1:]:
         case [argument], _ if argument in _IGNORED:
             return OK
@@ -160,20 +160,20 @@ def _client(session: Session, argv: list[bytes]) -> bytes:
     raise InputError("CLIENT takes SETNAME with a name, GETNAME, ID, INFO, LIST and SETINFO here")
 
 
-def _command(session: Session, argv: list[bytes]) -> bytes:
+def _command(session: GedisSession, argv: list[bytes]) -> bytes:
     """Describe no commands; ``system.api_meta`` describes the calls."""
     answers: dict[bytes, Reply] = {b"count": 0, b"docs": {}, b"info": [None] * len(argv[1:])}
     return reply(answers.get(b"".join(argv[:1]).lower(), []), session.protocol)
 
 
-def _config(session: Session, argv: list[bytes]) -> bytes:
+def _config(session: GedisSession, argv: list[bytes]) -> bytes:
     if argv and argv[0].lower() == b"get":
         names = (brief(argument.decode("ascii", "replace")) for argument in argv[1:])
         return reply(dict.fromkeys(names, ""), session.protocol)  # tools expect a value for each name
     raise InputError("CONFIG takes only GET, and returns no values; the server is configured when it is started")
 
 
-def _info(session: Session, argv: list[bytes]) -> bytes:
+def _info(session: GedisSession, argv: list[bytes]) -> bytes:
     """Return sections of ``name:value`` lines, all or those named; strangers see the first one only."""
     state = session.state
     now = state.context.clock()
@@ -201,31 +201,31 @@ def _info(session: Session, argv: list[bytes]) -> bytes:
     return verbatim(text, session.protocol)
 
 
-def _select(_session: Session, argv: list[bytes]) -> bytes:
+def _select(_session: GedisSession, argv: list[bytes]) -> bytes:
     _check_count(argv, "SELECT", 1, 1)
     if argv[0] != b"0":
         raise InputError("there is only one database: SELECT 0")
     return OK
 
 
-def _quit(session: Session, _words: list[bytes]) -> bytes:
+def _quit(session: GedisSession, _words: list[bytes]) -> bytes:
     session.is_closing = True
     return OK
 
 
-def _reset(session: Session, argv: list[bytes]) -> bytes:
+def _reset(session: GedisSession, argv: list[bytes]) -> bytes:
     _check_count(argv, "RESET", 0, 0)
     session.reset()
     return b"+RESET\r\n"
 
 
-def _multi(session: Session, _words: list[bytes]) -> NoReturn:
+def _multi(session: GedisSession, _words: list[bytes]) -> NoReturn:
     """Refuse a transaction as a whole. Some Redis libraries use one by default."""
     session.in_transaction = True
     raise InputError(_NO_TRANSACTION)
 
 
-def _configure(session: Session, command: list[bytes]) -> bytes:
+def _configure(session: GedisSession, command: list[bytes]) -> bytes:
     """Set the format of payloads, of replies, or of both. Anything else is ignored, and also answered with OK."""
     try:
         chosen = Format(command[1].decode().lower() if len(command) == 2 else "")
@@ -254,7 +254,7 @@ def _check_count(argv: list[bytes], name: str, minimum: int, maximum: int) -> No
         raise InputError(f"{name} takes {wanted} argument{'' if wanted == '1' else 's'}, not {len(argv)}")
 
 
-COMMANDS: Mapping[bytes, Callable[[Session, list[bytes]], bytes | Pending]] = {
+COMMANDS: Mapping[bytes, Callable[[GedisSession, list[bytes]], bytes | PendingCommand]] = {
     b"ping": _ping,
     b"system.ping": _ping,
     b"echo": _echo,

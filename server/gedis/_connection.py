@@ -15,11 +15,11 @@ from ...common.address import Address
 from ...engine import Caller, Role
 from ...engine.runtime._waiting import WaitingRequest
 from ...errors import InputError, Overloaded, Unavailable, WorkloadManagerError
-from .._budget import Slot
+from .._budget import ConnectionSlot
 from .._state import STOP_TIMEOUT, ServerState
 from ._commands import handle
 from ._resp import error_line, next_command
-from ._session import Pending, Session
+from ._session import GedisSession, PendingCommand
 
 logger = logging.getLogger(__name__)
 
@@ -32,24 +32,24 @@ _LINGER_TIMEOUT = 1.0  # seconds for the client to close first; a TCP reset coul
 _STRANGER_IDLE_TIMEOUT = 60  # seconds; idle strangers must not use up the connections
 
 
-class Connections:
+class GedisConnections:
     """The open connections of a server, and the memory that they hold together."""
 
     def __init__(self, state: ServerState) -> None:
         self.state = state
-        self.open: set[Connection] = set()
-        self.polling: set[Connection] = set()  # those whose poll waits for work: most sweeps skip them
+        self.open: set[GedisConnection] = set()
+        self.polling: set[GedisConnection] = set()  # those whose poll waits for work: most sweeps skip them
         self._sweeps = count()
-        self.large: dict[Connection, int] = {}  # the bytes that connections with large buffers hold
+        self.large: dict[GedisConnection, int] = {}  # the bytes that connections with large buffers hold
         self.held = 0  # the sum of these
-        self._waiting: dict[Connection, None] = {}  # large ones that take turns above the total limit, in order
+        self._waiting: dict[GedisConnection, None] = {}  # large ones that take turns above the total limit, in order
 
     @property
     def is_full(self) -> bool:
         """Whether all connections together hold more bytes than the limit."""
         return self.held > self.state.limits.maximum_total_waiting_bytes
 
-    def hold(self, connection: Connection, size: int, *, is_stuck: bool = False) -> bool:
+    def hold(self, connection: GedisConnection, size: int, *, is_stuck: bool = False) -> bool:
         """Record how many bytes a connection holds, 0 if few, and return whether it may read more.
 
         Above the total limit, large connections read one at a time, in the order in which they exceeded it. One that is
@@ -91,7 +91,7 @@ class Connections:
             await asyncio.sleep(0)
 
 
-class Connection(asyncio.Protocol):
+class GedisConnection(asyncio.Protocol):
     """Answers the commands of one connection.
 
     A command starts when no other is pending, or only commands of the same call, since an actor handles its messages in
@@ -100,12 +100,16 @@ class Connection(asyncio.Protocol):
     """
 
     transport: asyncio.Transport
-    _session: Session
+    _session: GedisSession
 
     def __init__(
-        self, connections: Connections, address: Address, loop: asyncio.AbstractEventLoop, slot: Slot | None = None
+        self,
+        connections: GedisConnections,
+        address: Address,
+        loop: asyncio.AbstractEventLoop,
+        slot: ConnectionSlot | None = None,
     ) -> None:
-        self._slot = slot or Slot()
+        self._slot = slot or ConnectionSlot()
         self._all = connections
         self._state = connections.state
         self._limits = connections.state.limits
@@ -113,7 +117,7 @@ class Connection(asyncio.Protocol):
         self._address = address  # that the client connected to
         self._peer = ""
         self._buffer = bytearray()  # received, but not started
-        self._pending: deque[Pending] = deque()  # commands without a reply, all of one call
+        self._pending: deque[PendingCommand] = deque()  # commands without a reply, all of one call
         self._command = b""  # the name of that call
         self._waiting: WaitingRequest | None = None  # the last of these commands, if it is a poll that can wait
         self._max_pending = 0
@@ -129,7 +133,7 @@ class Connection(asyncio.Protocol):
         self.transport = cast("asyncio.Transport", transport)
         self.transport.set_write_buffer_limits(high=self._limits.maximum_unsent_bytes)
         host, self._peer = _peer_of(transport)
-        self._session = Session(self._state, host, self._state.anonymous(self._address), self._slot)
+        self._session = GedisSession(self._state, host, self._state.anonymous(self._address), self._slot)
         self._slot.evict = self._evict
         self._all.open.add(self)
         logger.debug("%s connected to %s", self._peer, self._address)
@@ -161,7 +165,7 @@ class Connection(asyncio.Protocol):
         self._all.hold(self, 0)
         logger.debug("%s disconnected%s", self._peer, f": {error}" if error else "")
 
-    def deliver(self, pending: Pending, value: object, error: BaseException | None) -> None:
+    def deliver(self, pending: PendingCommand, value: object, error: BaseException | None) -> None:
         """Pass an actor's answer to the event loop, from any thread."""
         with suppress(RuntimeError):  # the loop is closed
             self._loop.call_soon_threadsafe(self._on_answer, pending, value, error)
@@ -241,13 +245,13 @@ class Connection(asyncio.Protocol):
         else:
             self._ask(pending)
 
-    def _ask(self, pending: Pending) -> None:
+    def _ask(self, pending: PendingCommand) -> None:
         try:
             self._state.calls.ask_into(pending.actor, pending.message, pending)
         except WorkloadManagerError:
             pending.set_exception()
 
-    def _on_answer(self, pending: Pending, value: object, error: BaseException | None) -> None:
+    def _on_answer(self, pending: PendingCommand, value: object, error: BaseException | None) -> None:
         """Send an actor's answer in its turn. Drop it if the connection is closed or the answer is too late."""
         self._state.large_requests.finish(pending)
         if pending.reply or not self._pending or self.transport.is_closing():
@@ -268,7 +272,7 @@ class Connection(asyncio.Protocol):
             self._state.figures.sent += len(reply)
             self.transport.write(reply)
 
-    def _fit_into_budget(self, pending: Pending) -> bytes:
+    def _fit_into_budget(self, pending: PendingCommand) -> bytes:
         """Return the reply for a stranger. If it could be cut off, return the reason, and take no more commands."""
         unsent = self.transport.get_write_buffer_size()
         if not unsent and len(pending.reply) <= _SMALL:  # the system takes it at once
@@ -287,7 +291,7 @@ class Connection(asyncio.Protocol):
         """Read no more commands. Send this error after the pending replies, and close."""
         logger.info("closing the connection of %s: %s", self._peer, error)
         self._session.is_closing = True
-        self._pending.append(Pending(error_line(error)))
+        self._pending.append(PendingCommand(error_line(error)))
         self._send()
 
     def _evict(self, error: Overloaded) -> None:
@@ -295,7 +299,7 @@ class Connection(asyncio.Protocol):
         if self._pending or self._session.is_closing:
             self.transport.abort()
         else:
-            self._state.farewells.send(self.transport, error_line(error))
+            self._state.lingering.send(self.transport, error_line(error))
         self._session.is_closing = True
         self._buffer.clear()
 

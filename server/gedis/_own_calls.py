@@ -17,17 +17,17 @@ from ...errors import InputError, NotFound, PermissionDenied, Problem
 from ...schema import NOT_SET, NOT_SET_64, Property, Schema, near_miss
 from .._access import LOGIN, WATCH
 from .._grants import Grant
-from .._state import Route, ServerState
+from .._state import CommandRoute, ServerState
 from ._resp import Encode, read_payload
-from ._session import Pending, Session
+from ._session import GedisSession, PendingCommand
 
-type Answer = Callable[..., bytes | Pending]
+type Answer = Callable[..., bytes | PendingCommand]
 """Answers a call, or prepares the message for the actor that does."""
 
 OWN_CALLS: dict[bytes, Answer] = {}
 """The function for each call, by lower-case name. It gets the session and the arguments of the command."""
 
-_ROUTES: list[Route] = []  # their declarations
+_ROUTES: list[CommandRoute] = []  # their declarations
 
 
 def _own(name: str) -> Callable[[Answer], None]:
@@ -36,12 +36,12 @@ def _own(name: str) -> Callable[[Answer], None]:
     def declare(function: Answer) -> None:
         call = read_call(name, function.__doc__, function, access=Access.anybody)
 
-        def answer(session: Session, argv: list[bytes]) -> bytes | Pending:
+        def answer(session: GedisSession, argv: list[bytes]) -> bytes | PendingCommand:
             payload = read_payload([name.encode(), *argv], session.content, session.response, session.state.max_values)
             found = function(session, payload.encode, **string_arguments(payload.small(), call.required, call.optional))
-            return msgspec.structs.replace(found, call=name) if isinstance(found, Pending) else found
+            return msgspec.structs.replace(found, call=name) if isinstance(found, PendingCommand) else found
 
-        _ROUTES.append(Route(name, call, OWN_NAMESPACE, (name,)))
+        _ROUTES.append(CommandRoute(name, call, OWN_NAMESPACE, (name,)))
         OWN_CALLS[name.encode()] = answer
 
     return declare
@@ -72,7 +72,7 @@ def string_arguments(
 
 
 @_own("system.api_meta")
-def _api_meta(session: Session, encode: Encode, *, package: str = "") -> bytes:
+def _api_meta(session: GedisSession, encode: Encode, *, package: str = "") -> bytes:
     """Describe the calls of the server, and the schemas that they use.
 
     Errors: ``not_found`` if no package of this name has calls.
@@ -97,7 +97,7 @@ def _api_meta(session: Session, encode: Encode, *, package: str = "") -> bytes:
 
 
 @_own("system.health")
-def _health(session: Session, encode: Encode) -> Pending:
+def _health(session: GedisSession, encode: Encode) -> PendingCommand:
     """Return the health of the server, with all checks.
 
     A stranger gets no checks.
@@ -111,11 +111,11 @@ def _health(session: Session, encode: Encode) -> Pending:
     checks = (Ldict)  # name, state (ok, warning or wrong), sentence, and next: what to do
     ```
     """
-    return Pending(actor=WATCH, message=partial(session.state.health_for, session.caller), encode=encode)
+    return PendingCommand(actor=WATCH, message=partial(session.state.health_for, session.caller), encode=encode)
 
 
 @_own("system.metrics")
-def _metrics(session: Session, encode: Encode) -> Pending:
+def _metrics(session: GedisSession, encode: Encode) -> PendingCommand:
     """Return metrics as text for Prometheus: numbers, and no content.
 
     Errors: ``permission`` if the client is neither a guest nor the operator.
@@ -133,11 +133,11 @@ def _metrics(session: Session, encode: Encode) -> Pending:
             next_step="--role operator --login KEY, or with a secret in WORKLOADMANAGER_SECRET",
             advice="AUTH and a secret",
         )
-    return Pending(actor=WATCH, message=session.state.metrics, encode=lambda text: encode({"text": text}))
+    return PendingCommand(actor=WATCH, message=session.state.metrics, encode=lambda text: encode({"text": text}))
 
 
 @_own("auth.challenge")
-def _challenge(session: Session, encode: Encode, *, role: str) -> bytes:
+def _challenge(session: GedisSession, encode: Encode, *, role: str) -> bytes:
     """Return a challenge to sign, to log in with a key.
 
     It is valid for one answer, on this connection, within a minute.
@@ -158,7 +158,7 @@ def _challenge(session: Session, encode: Encode, *, role: str) -> bytes:
 
 
 @_own("auth.answer")
-def _answer(session: Session, encode: Encode, *, signature: str) -> Pending:
+def _answer(session: GedisSession, encode: Encode, *, signature: str) -> PendingCommand:
     """Log in with the signature of the last challenge on this connection.
 
     Errors: ``permission`` if there is no valid challenge, or the signature does not verify with a key of the role.
@@ -179,11 +179,11 @@ def _answer(session: Session, encode: Encode, *, signature: str) -> Pending:
         session.log_in(grant)
         return encode({"role": str(grant.caller)})
 
-    return Pending(actor=LOGIN, message=verify, encode=enter)
+    return PendingCommand(actor=LOGIN, message=verify, encode=enter)
 
 
 @_own("auth.whoami")
-def _whoami(session: Session, encode: Encode) -> bytes:
+def _whoami(session: GedisSession, encode: Encode) -> bytes:
     """Return the role of the connection.
 
     ```in
@@ -240,7 +240,7 @@ def describe(state: ServerState, package: str = "") -> dict[str, Any]:
     }
 
 
-def _call(route: Route, arguments: Schema, reply: Schema) -> dict[str, Any]:
+def _call(route: CommandRoute, arguments: Schema, reply: Schema) -> dict[str, Any]:
     call = route.call
     inline = reply.url.startswith(_INLINE)
     return {

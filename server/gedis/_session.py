@@ -19,11 +19,11 @@ from ...engine import Caller, ErrorDetails, Request, Role
 from ...engine.runtime._waiting import WaitingRequest, seconds_to_wait
 from ...errors import PermissionDenied, WorkloadManagerError
 from .._access import LOGIN, Challenge, remember
-from .._budget import Slot
+from .._budget import ConnectionSlot
 from .._grants import Grant
 from .._large_requests import LARGE
 from .._logs import log_unexpected
-from .._state import MORE, PAGED, Route, ServerState
+from .._state import MORE, PAGED, CommandRoute, ServerState
 from ._resp import Encode, Format, error_line, json_reply, read_payload
 
 logger = logging.getLogger(__name__)
@@ -36,7 +36,7 @@ _FIRST_POLL = b"default.workload_manager.workloads_list"
 """The poll of nodes of November 2019. Later ones have other names for it."""
 
 
-class Pending(msgspec.Struct, eq=False):
+class PendingCommand(msgspec.Struct, eq=False):
     """A command without a reply yet. An actor sets its answer here, from its own thread."""
 
     reply: bytes = b""  # empty until there is an answer
@@ -58,10 +58,10 @@ class Pending(msgspec.Struct, eq=False):
         self.deliver(self, None, (exc_info or sys.exc_info())[1] or RuntimeError("there is no error"))
 
 
-class Session:
+class GedisSession:
     """The state of one connection."""
 
-    def __init__(self, state: ServerState, host: str, anonymous: Caller, slot: Slot) -> None:
+    def __init__(self, state: ServerState, host: str, anonymous: Caller, slot: ConnectionSlot) -> None:
         self.state = state
         self.host = host
         self.slot = slot
@@ -106,7 +106,7 @@ class Session:
             logger.warning("closing a connection from %s after %d failed logins", self.host, self._failures)
             self.is_closing = True
 
-    def prepare(self, route: Route, command: list[bytes]) -> Pending:
+    def prepare(self, route: CommandRoute, command: list[bytes]) -> PendingCommand:
         """Prepare the message for the actor of a call."""
         self.state.admit_call(route.call, self.caller, self.host)
         max_values = self.state.max_values_of(route, is_member=self.is_member)
@@ -141,9 +141,9 @@ class Session:
             logger.debug("calling %s", route.call.name, extra=extra)
         is_large = payload.memory > LARGE
         size = 0 if is_large else payload.memory  # a large one waits undecoded
-        return Pending(b"", route.name, request, encode, route.name, size, is_large, since=request.since + wait)
+        return PendingCommand(b"", route.name, request, encode, route.name, size, is_large, since=request.since + wait)
 
-    def reply(self, pending: Pending, value: object, error: BaseException | None) -> bytes:
+    def reply(self, pending: PendingCommand, value: object, error: BaseException | None) -> bytes:
         """Return the reply for an actor's answer: a value or an error."""
         if error is None:
             self.state.note_success(pending.actor, self.caller, self.host)

@@ -14,7 +14,7 @@ from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 
 from ...bcdb import Reader, Record, origin_name
-from ...engine import ELSEWHERE, Caller, Context, Happened, Role, id_of, sees_queues
+from ...engine import ELSEWHERE, Caller, Context, FeedEvent, Role, id_of, sees_queues
 from ...engine.runtime._admission import is_outsider, needs_admission
 from ...engine.transactions._reporting import ASSUMED
 from ...errors import InputError, Overloaded, PermissionDenied, Problem, WorkloadManagerError
@@ -126,7 +126,7 @@ class EventLog:
             self._position = changes[-1].number
         return events
 
-    def _of_reservations(self, reader: Reader, changes: Iterable[Happened]) -> Iterator[StreamEvent]:
+    def _of_reservations(self, reader: Reader, changes: Iterable[FeedEvent]) -> Iterator[StreamEvent]:
         """Yield the changes of reservations, then the queue lengths of the nodes that they affect."""
         wanted = sorted({each.reservation_id for each in changes} - {ELSEWHERE})
         records = {record.id: record for record in reader.get_each(wanted)}
@@ -170,7 +170,7 @@ def _of_node(name: str, node_id: str, **fields: int) -> StreamEvent:
     return StreamEvent(name, msgspec.json.encode({"node_id": node_id, **fields}), node_ids=(node_id,))
 
 
-class Subscription(NamedTuple):
+class StreamFilter(NamedTuple):
     """The caller of a stream and its filters. Without filters, it gets all events that the caller may see."""
 
     caller: Caller
@@ -191,8 +191,8 @@ class Subscription(NamedTuple):
         )
 
 
-class Streams:
-    """The open streams."""
+class EventStreams:
+    """The open streams of server-sent events."""
 
     def __init__(self, state: ServerState) -> None:
         self._state = state
@@ -215,7 +215,7 @@ class Streams:
         InputError.raise_if_any(problems)
         for name in given.keys() & {"node_id", "customer_tid"}:
             given[name] = await asyncio.to_thread(id_of, self._state.context, name, given[name])
-        subscription = Subscription(caller, **{**given, "reservation_id": int(given["reservation_id"])})
+        subscription = StreamFilter(caller, **{**given, "reservation_id": int(given["reservation_id"])})
         if self._open.total() >= _MAX_STREAMS or self._open[host] >= _MAX_PER_HOST:
             limits = f"at most {_MAX_STREAMS} in total, and {_MAX_PER_HOST} for each address"
             raise Overloaded(f"too many streams are open: {limits}; close one, or try again later")
@@ -232,7 +232,7 @@ class Streams:
         context = self._state.context
         return needs_admission(context, caller) and await asyncio.to_thread(is_outsider, context, caller)
 
-    async def _stream(self, request: Request, subscription: Subscription, host: str) -> AsyncIterator[bytes]:
+    async def _stream(self, request: Request, subscription: StreamFilter, host: str) -> AsyncIterator[bytes]:
         """Yield events until the server stops or the caller's session ends."""
         log = self._log
         monotonic = self._state.monotonic

@@ -30,7 +30,7 @@ CLIENT = "workloadmanager.client"  # the address under which a stranger is count
 IS_MEMBER = "workloadmanager.is_member"  # whether the client is a guest, or has a login that is admitted
 
 
-class Guard:
+class OriginGuard:
     """Middleware that rejects cross-origin requests from browsers.
 
     It also prevents DNS rebinding: a page could point its own domain at this machine, and would then have the same
@@ -190,7 +190,7 @@ def _with_cookie(request: Request, state: ServerState, reply: Response, token: s
     if _is_private(request, state):
         name = _cookie_name(request)
         is_encrypted = request.url.scheme == "https"
-        # Lax, so that a link in a mail opens the page as the user. `Guard` refuses changes from other sites.
+        # Lax, so that a link in a mail opens the page as the user. `OriginGuard` refuses changes from other sites.
         reply.set_cookie(name, token, SESSION_LIFETIME, secure=is_encrypted, httponly=True, samesite="lax")
     return reply
 

@@ -69,7 +69,7 @@ def legacy_routes(server_state: ServerState) -> list[Mount]:
 
 
 class LegacyRequest(Request):
-    """A request from a client of the successor system."""
+    """A request in the form of the TFGrid explorer's HTTP API, which the server also answers."""
 
     def __init__(self, server_state: ServerState, request: Request) -> None:
         super().__init__(request.scope, request.receive)

@@ -5,10 +5,10 @@ from collections.abc import Iterator, Mapping
 from ...common.words import DAY, brief, date
 from ...directory._preferences import Preferences
 from ...engine import Context
-from ...engine.balances._book import BALANCES, Balance, Receipt, iter_balances, list_receipts
+from ...engine.balances._book import BALANCES, Balance, BookedDeposit, iter_balances, list_receipts
 from ...engine.balances._forecast import forecast_balance
 from ._delivery import Topic
-from ._messages import Part
+from ._messages import MessageItem
 from ._money_lines import describe_top_up
 
 _INTERVAL = 600  # seconds between forecasts while no balance changes
@@ -36,7 +36,7 @@ class BalanceTopics:
         return self._found
 
 
-def iter_balance_parts(context: Context, tid: int, prefs: Preferences) -> Iterator[tuple[Topic, Part]]:
+def iter_balance_parts(context: Context, tid: int, prefs: Preferences) -> Iterator[tuple[Topic, MessageItem]]:
     """Yield what a customer has to know of her balances now, as far as she has subscribed to it."""
     with context.store.read() as reader:
         found = [
@@ -56,15 +56,19 @@ def iter_balance_parts(context: Context, tid: int, prefs: Preferences) -> Iterat
                 f"Your apps there cost {forecast.monthly:f} {balance.key.currency} for 30 days.",
             ]
             facts += [f"Order {number} is stopped, and still renews itself." for number in forecast.stopped]
-            part = Part("Your balance runs low: Pay into it", facts, "/balances", describe_top_up(context, balance))
+            part = MessageItem(
+                "Your balance runs low: Pay into it", facts, "/balances", describe_top_up(context, balance)
+            )
             yield (0, f"balance {balance.key} low until {forecast.lasts_until}"), part
 
 
-def _deposit_part(context: Context, balance: Balance, receipt: Receipt) -> Part:
+def _deposit_part(context: Context, balance: Balance, receipt: BookedDeposit) -> MessageItem:
     currency = balance.key.currency
     what = "were added to" if receipt.amount > 0 else "were taken out of"
     facts = [f"It is now {balance.amount:f} {currency}."]
     if receipt.amount < 0:
         facts.append("If you expect no payout or correction, ask the farmer.")
     details = [f"Farmer: {brief(context.name_of(balance.key.farmer_tid))}", f"Source: {receipt.deposit.source}"]
-    return Part(f"{abs(receipt.amount):f} {currency} {what} your balance", facts, "/balances", details, waits=False)
+    return MessageItem(
+        f"{abs(receipt.amount):f} {currency} {what} your balance", facts, "/balances", details, waits=False
+    )

@@ -22,7 +22,7 @@ The task can have a suffix: the node id, or the number of an extension request o
 """
 
 
-class News(NamedTuple):
+class NewsItem(NamedTuple):
     """An event in a reservation that its customer is notified of."""
 
     reservation_id: int
@@ -72,7 +72,7 @@ class DeliveryState(msgspec.Struct, frozen=True, array_like=True):
     rate_state: int = 0  # the state of `USER_RATE`
     retry_at: int = 0  # when to retry after a failure
     failed_address: int = 0  # its `address_checksum`; another address is tried without backoff
-    news: tuple[News, ...] = ()  # not sent yet, oldest first
+    news: tuple[NewsItem, ...] = ()  # not sent yet, oldest first
     incidents: tuple[Incident, ...] = ()
 
     def allows_message(self, prefs: Preferences, now: int) -> bool:

@@ -8,21 +8,21 @@ from ...common.words import brief, count, date
 from ...engine import Context, payments_for
 from ...engine.transactions._node_tasks import APPROVE, COMPARE, OUTAGE, NodeTask
 from ...engine.transactions._relatives import read_successor_id
-from ...rules import AVAILABLE, Case, NextAction, is_free
+from ...rules import AVAILABLE, NextAction, ReservationState, is_free
 from ...rules.lifecycle._renewing import explain_obstacle
 from ...rules.lifecycle._task_kinds import NODE_WARNINGS
 from ...rules.money._due import is_private
 from ...rules.reservation._suspensions import find_retirement, is_wholly_suspended, list_open_suspensions
 from ...rules.status._pools import name_largest
-from ._delivery import News
-from ._messages import Part, add_export, describe_end
+from ._delivery import NewsItem
+from ._messages import MessageItem, add_export, describe_end
 from ._money_lines import describe_credit
 from ._news import KEPT, PAUSED, REFUSED, RENEWED_ON_CREDIT, RESTORED, STOPPED
 
 _MAX_NAMED = 10  # apps on a node that is offline
 
 
-def farmer_part(context: Context, case: Case, news: News) -> Part | None:
+def farmer_part(context: Context, case: ReservationState, news: NewsItem) -> MessageItem | None:
     """Return the text of one of `FARMER_NEWS`; None if it is no longer true."""
     if case.state > NextAction.deploy:
         return None
@@ -43,7 +43,7 @@ def farmer_part(context: Context, case: Case, news: News) -> Part | None:
     return _make_part(case, "It was resumed", [end], [], waits=False)
 
 
-def _describe_mishap(case: Case, news: News) -> Part | None:
+def _describe_mishap(case: ReservationState, news: NewsItem) -> MessageItem | None:
     """Return what a restore or an outage of the server means for the end of an app."""
     facts = [describe_end(case)]
     if news.kind == RESTORED:
@@ -56,13 +56,13 @@ def _describe_mishap(case: Case, news: News) -> Part | None:
     return _make_part(case, "The server was off, so its data is kept longer", facts, [], waits=True)
 
 
-def _describe_suspension(context: Context, case: Case) -> Part | None:
+def _describe_suspension(context: Context, case: ReservationState) -> MessageItem | None:
     suspensions = list_open_suspensions(case)
     if not suspensions:
         return None
     latest = suspensions[-1]
     who = "The operator" if latest.by_operator else "The farmer"
-    facts = [f"Unless it is resumed, what is suspended is deleted at {date(case.terms.kept[latest.farmer])}."]
+    facts = [f"Unless it is resumed, what is suspended is deleted at {date(case.terms.kept_until[latest.farmer])}."]
     if not is_free(case, latest.farmer):
         facts.append(f"You then get back what you have paid for the time from {date(latest.since)}.")
     details = [f"Reason: {latest.reason}"]
@@ -73,17 +73,17 @@ def _describe_suspension(context: Context, case: Case) -> Part | None:
     return add_export(context, part, case)
 
 
-def _describe_refusal(case: Case) -> Part:
-    if not case.terms.refusing:
+def _describe_refusal(case: ReservationState) -> MessageItem:
+    if not case.terms.refusing_nodes:
         return _make_part(case, "The farmer no longer refuses you", [], [], waits=False)
-    end = min(case.end_of(case.owner_of(node_id)) for node_id in case.terms.refusing)
+    end = min(case.end_of(case.owner_of(node_id)) for node_id in case.terms.refusing_nodes)
     facts = ["It cannot be extended or enlarged at that farm."]
     if not is_wholly_suspended(case):
         facts.append(f"Move it before {date(end)}.")
     return _make_part(case, "The farmer refuses you as a customer", facts, [], waits=True)
 
 
-def _describe_pauses(case: Case) -> Part:
+def _describe_pauses(case: ReservationState) -> MessageItem:
     pauses = case.terms.pauses.values()
     if not pauses:
         return _make_part(case, "Its node is no longer paused", [], [], waits=False)
@@ -97,12 +97,14 @@ def _describe_pauses(case: Case) -> Part:
     return _make_part(case, f"Its node retires at {date(min(times))}", facts, details, waits=True)
 
 
-def _make_part(case: Case, headline: str, facts: list[str], details: list[str], *, waits: bool) -> Part:
+def _make_part(
+    case: ReservationState, headline: str, facts: list[str], details: list[str], *, waits: bool
+) -> MessageItem:
     number = case.reservation.id
-    return Part(f"Order {number}: {headline}", facts, f"/reservations/{number}", details, waits)
+    return MessageItem(f"Order {number}: {headline}", facts, f"/reservations/{number}", details, waits)
 
 
-def refusal_part(context: Context, case: Case) -> Part | None:
+def refusal_part(context: Context, case: ReservationState) -> MessageItem | None:
     """Return that a renewal was refused, and why; None if it has worked since, or the app was replaced."""
     obstacle = explain_obstacle(case, context.name_of)
     if not obstacle or read_successor_id(context, case):
@@ -110,23 +112,25 @@ def refusal_part(context: Context, case: Case) -> Part | None:
     number = case.reservation.id
     facts = [f"{describe_end(case)} The renewal is tried again every hour."]
     details = [f"Reason: {brief(obstacle, 1000)}"]
-    return Part(f"Order {number}: It could not be renewed", facts, f"/reservations/{number}", details)
+    return MessageItem(f"Order {number}: It could not be renewed", facts, f"/reservations/{number}", details)
 
 
-def node_part(context: Context, task: NodeTask) -> Part:
+def node_part(context: Context, task: NodeTask) -> MessageItem:
     """Return what a farmer has to do about a node, or that the node of a customer is offline."""
     name = brief(context.nodes.names_of([task.node_id]).get(task.node_id, task.node_id), 44)
     path = f"/nodes/{quote(task.node_id, safe='')}"
     if task.does == APPROVE:
-        return Part(f"Node {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve")
+        return MessageItem(
+            f"Node {name}: Approve it, if it is yours", ["It gets no orders until then."], f"{path}/approve"
+        )
     if task.does == COMPARE:
         facts = ["It has forgotten the latest payments and extensions.", "Confirm again what your account shows."]
         facts.append("If you offer balances, send your receipts again: workloadmanager balance resend")
-        return Part("The server was restored from a backup: Compare your payments", facts, "/farm")
+        return MessageItem("The server was restored from a backup: Compare your payments", facts, "/farm")
     if warning := NODE_WARNINGS.get(task.does):
         pool = context.nodes.availability_of([task.node_id]).get(task.node_id, AVAILABLE).pool
         largest = name_largest(pool.apps, warning.resource) if pool and warning.resource else ""
-        return Part(f"Node {name}: {warning.title}", [warning.advice], path, [largest] if largest else [])
+        return MessageItem(f"Node {name}: {warning.title}", [warning.advice], path, [largest] if largest else [])
     last_poll = f"Last poll: {date(task.seen)}"
     if task.does == OUTAGE:
         first, *others = task.reservations
@@ -134,8 +138,8 @@ def node_part(context: Context, task: NodeTask) -> Part:
         facts = [last_poll, "What runs on it may have stopped. Its data is out of reach until it is back."]
         details = [f"Node: {name}. Ask its farmer when it will be back."]
         apps = _list_names(context, task.reservations)
-        return Part(f"{orders} node is offline", facts, f"/reservations/{first}", details, waits=False, app=apps)
-    return Part(
+        return MessageItem(f"{orders} node is offline", facts, f"/reservations/{first}", details, waits=False, app=apps)
+    return MessageItem(
         f"Node {name}: It is offline", [last_poll, f"It should run {count(len(task.reservations), 'order')}."], path
     )
 

@@ -15,14 +15,14 @@ from ...client.status._updates import advise_on_updates
 from ...common.words import DAY, date
 from ...directory._preferences import Preferences
 from ...engine import Context
-from ...rules import Case, NextAction, WorkloadKind, WorkloadStatus
+from ...rules import NextAction, ReservationState, WorkloadKind, WorkloadStatus
 from ...rules.reservation._reports import is_interim
-from ...rules.reservation._runs import Runs, find_last_crash, read_runs
+from ...rules.reservation._runs import RunHistory, find_last_crash, read_runs
 from ...rules.status._phases import quote_safely
 from ...rules.status._states import RunState, decide_states
 from ...rules.status._workloads import refine_status
-from ._delivery import Incident, News, put_delivery, read_deliveries
-from ._messages import Part
+from ._delivery import Incident, NewsItem, put_delivery, read_deliveries
+from ._messages import MessageItem
 
 FAILED = "failed"
 FAILED_AGAIN = "failed_again"
@@ -41,10 +41,10 @@ class _Service(NamedTuple):
 
     status: WorkloadStatus
     state: RunState
-    runs: Runs
+    runs: RunHistory
 
 
-def _read_services(case: Case) -> dict[int, _Service]:
+def _read_services(case: ReservationState) -> dict[int, _Service]:
     """Return the containers of a reservation that should run, by workload id. A retry does not end that."""
     if case.state is not NextAction.deploy:
         return {}
@@ -56,7 +56,7 @@ def _read_services(case: Case) -> dict[int, _Service]:
         running = status
         if result and is_interim(result, case.stamp_of(*placement.row)):
             running = replace(status, status=str(result.state), message=result.message)
-        services[placement.workload_id] = _Service(running, state, read_runs(result) or Runs())
+        services[placement.workload_id] = _Service(running, state, read_runs(result) or RunHistory())
     return services
 
 
@@ -83,7 +83,11 @@ def follow_incidents(
 
 
 def _store(
-    case: Case, before: list[Incident], after: list[Incident], news: Sequence[News], transaction: Transaction
+    case: ReservationState,
+    before: list[Incident],
+    after: list[Incident],
+    news: Sequence[NewsItem],
+    transaction: Transaction,
 ) -> None:
     """Replace the incidents of a reservation and queue their news, unless another server has done so."""
     tid = case.reservation.customer_tid
@@ -95,7 +99,9 @@ def _store(
     put_delivery(transaction, tid, replace(delivery, incidents=(*others, *after), news=(*waiting, *news)))
 
 
-def _advance_all(case: Case, before: Sequence[Incident], now: int, since: int) -> tuple[list[Incident], list[News]]:
+def _advance_all(
+    case: ReservationState, before: Sequence[Incident], now: int, since: int
+) -> tuple[list[Incident], list[NewsItem]]:
     """Return the incidents of a reservation now, and their news. Crashes before ``since`` are no news."""
     known = {incident.workload_id: incident for incident in before}
     services = _read_services(case)
@@ -106,7 +112,7 @@ def _advance_all(case: Case, before: Sequence[Incident], now: int, since: int) -
         if number in services:
             incident, kind = _advance(incident, services[number], now, since)
             if kind:
-                news.append(News(case.reservation.id, kind, str(number)))
+                news.append(NewsItem(case.reservation.id, kind, str(number)))
         elif incident.is_open:
             incident = replace(incident, is_open=False, since=now)
         if incident.is_open or now - max(incident.since, incident.crashed) <= DAY:
@@ -141,7 +147,7 @@ def _advance(incident: Incident, service: _Service, now: int, since: int) -> tup
     return incident, ""
 
 
-def incident_part(case: Case, news: News, now: int) -> Part | None:
+def incident_part(case: ReservationState, news: NewsItem, now: int) -> MessageItem | None:
     """Return that a service has failed, and why, or that it has recovered; None if that no longer matters."""
     service = _read_services(case).get(int(news.who))
     if service is None:
@@ -156,15 +162,15 @@ def incident_part(case: Case, news: News, now: int) -> Part | None:
     if runs.started and not is_down:
         facts.append(f"It has been running since {date(runs.started)}.")
     if news.kind == RECOVERED:
-        return Part(f"{subject} has recovered", facts, path, waits=False)
+        return MessageItem(f"{subject} has recovered", facts, path, waits=False)
     cause, details = _explain(service, now)
     details += advise_on_updates(case.terms.name, [status], case.reservation.results).lines
     if refine_status(status) == "late":
-        return Part(f"{subject} is late: {cause}", facts, path, details)
+        return MessageItem(f"{subject} is late: {cause}", facts, path, details)
     if news.kind == FAILED_AGAIN:
         details.append("Further crashes get no message until it has run for a day, or you have changed it.")
     since_then = ", and is recovering" if state is RunState.RECOVERING else ""
-    return Part(f"{subject} {_VERBS[news.kind]}{since_then}: {cause}", facts, path, details, waits=is_down)
+    return MessageItem(f"{subject} {_VERBS[news.kind]}{since_then}: {cause}", facts, path, details, waits=is_down)
 
 
 def _explain(service: _Service, now: int) -> tuple[str, list[str]]:

@@ -9,7 +9,7 @@ from ...engine import Context, payments_for
 from ...engine.balances._book import Balance, read_balance
 from ...engine.balances._forecast import foresee_acceptance, has_sold
 from ...engine.balances._references import reference_of_customer
-from ...rules import Case
+from ...rules import ReservationState
 from ...rules.money._bank import group_in_fours
 from ...rules.money._bills import ACCEPTED_AS_PREPAID
 from ...rules.money._draws import BalanceKey
@@ -37,7 +37,7 @@ def describe_top_up(context: Context, balance: Balance) -> list[str]:
     ]
 
 
-def offer_top_ups(context: Context, case: Case, due: Iterable[rules.Payment]) -> Iterator[str]:
+def offer_top_ups(context: Context, case: ReservationState, due: Iterable[rules.Payment]) -> Iterator[str]:
     """Yield how to pay into each of a customer's balances that is too low for some payments, and would make them."""
     customer = case.reservation.customer_tid
     for payment in due:
@@ -51,7 +51,7 @@ def offer_top_ups(context: Context, case: Case, due: Iterable[rules.Payment]) ->
             yield from describe_top_up(context, balance)
 
 
-def describe_refunds(context: Context, case: Case, farmer_tid: int) -> Iterator[str]:
+def describe_refunds(context: Context, case: ReservationState, farmer_tid: int) -> Iterator[str]:
     """Yield the lines about the refunds that a farmer owes; for 0, those of all farmers."""
     reasons = {(each.farmer_tid, each.number, each.revision): each.reason for each in rules.refunds_of(case)}
     for each in _owed(case, payments_for(context, case)):
@@ -63,7 +63,7 @@ def describe_refunds(context: Context, case: Case, farmer_tid: int) -> Iterator[
             yield f"Reason: {brief(reasons[each.farmer_tid, each.number, each.revision])}"
 
 
-def _owed(case: Case, payments: Iterable[rules.Payment]) -> list[rules.Payment]:
+def _owed(case: ReservationState, payments: Iterable[rules.Payment]) -> list[rules.Payment]:
     """Return the payments with a refund due."""
     keys = {(each.farmer_tid, each.number, each.revision) for each in rules.refunds_of(case)}
     owed = [each for each in payments if (each.farmer_tid, each.number, each.revision) in keys]
@@ -81,7 +81,7 @@ def describe_credit(context: Context, payments: Iterable[rules.Payment]) -> Iter
         yield from describe_payments(context, credit)
 
 
-def describe_money_after(case: Case, payments: Sequence[rules.Payment], kind: str) -> Iterator[str]:
+def describe_money_after(case: ReservationState, payments: Sequence[rules.Payment], kind: str) -> Iterator[str]:
     """Yield what the end of a reservation, or of a part of it, means for the money of its customer."""
     paid = [each for each in payments if each.state is rules.PaymentState.paid]
     owed = _owed(case, payments)

@@ -10,9 +10,9 @@ from ...bcdb import Filter, Reader, Record, Transaction
 from ...common.words import HOUR
 from ...directory._preferences import Preferences
 from ...engine import SUSPENDED, Context
-from ...rules import SIGNING, Case, NextAction, get_changes, outcome_of, statuses_of
+from ...rules import SIGNING, NextAction, ReservationState, get_changes, outcome_of, statuses_of
 from ..dashboard.page._history import revisions_in
-from ._delivery import News, put_delivery, read_deliveries
+from ._delivery import NewsItem, put_delivery, read_deliveries
 
 RUNS = "runs"
 DELETED = "deleted"
@@ -113,7 +113,7 @@ def collect_news(context: Context, preferences: Mapping[int, Preferences]) -> fr
     return ids
 
 
-def _add(transaction: Transaction, tid: int, reservation_id: int, news: Mapping[int, News]) -> None:
+def _add(transaction: Transaction, tid: int, reservation_id: int, news: Mapping[int, NewsItem]) -> None:
     """Queue a reservation's news, given by history index, for a user. Idempotent."""
     stored = transaction.document(_COLLECTED, reservation_id)
     collected = set() if stored is None else msgspec.msgpack.decode(stored, type=set[int])
@@ -123,19 +123,19 @@ def _add(transaction: Transaction, tid: int, reservation_id: int, news: Mapping[
         transaction.put_document(_COLLECTED, reservation_id, msgspec.msgpack.encode(sorted(collected | news.keys())))
 
 
-def _news_of(context: Context, reader: Reader, record: Record, since: int) -> Iterator[tuple[int, News]]:
+def _news_of(context: Context, reader: Reader, record: Record, since: int) -> Iterator[tuple[int, NewsItem]]:
     """Yield the news of a reservation since a time, each with its index in the history."""
     entries = [context.documents.history.decode(each) for each in reader.history(record.id)]
     if _began_to_run(context, record, entries, since):
-        yield _RUNNING, News(record.id, RUNS)
+        yield _RUNNING, NewsItem(record.id, RUNS)
     case = context.documents.readable(record) if any(each.call == "reservation_change" for each in entries) else None
     revised = dict(_revision_news(case, entries, since)) if case else {}
     yield from revised.items()
     for index in _find_renewals_on_credit(entries, since):
-        yield index, News(record.id, RENEWED_ON_CREDIT)
+        yield index, NewsItem(record.id, RENEWED_ON_CREDIT)
     for index, entry in enumerate(entries):
         if entry.epoch >= since and index not in revised and (kind := _kind_of(entry, record.customer_tid)):
-            yield index, News(record.id, kind, entry.who)
+            yield index, NewsItem(record.id, kind, entry.who)
 
 
 def _find_renewals_on_credit(entries: Sequence[Any], since: int) -> Iterator[int]:
@@ -176,7 +176,7 @@ def _kind_of(entry: Any, customer_tid: int) -> str:  # noqa: ANN401 - an object 
     return ""
 
 
-def _revision_news(case: Case, entries: Sequence[Any], since: int) -> Iterator[tuple[int, News]]:
+def _revision_news(case: ReservationState, entries: Sequence[Any], since: int) -> Iterator[tuple[int, NewsItem]]:
     """Yield the news of revisions, as `_news_of` does. A revision that needs no signer and is free makes none."""
     reservation_id = case.reservation.id
     changes = get_changes(case)
@@ -184,13 +184,13 @@ def _revision_news(case: Case, entries: Sequence[Any], since: int) -> Iterator[t
     growths = {each.revision: each for each in changes.growths}
     for index, (entry, number) in enumerate(zip(entries, revisions_in(case, entries), strict=True)):
         if entry.call == "sign_decline" and number and entry.epoch >= since:
-            yield index, News(reservation_id, NOT_CHANGED, str(number))
+            yield index, NewsItem(reservation_id, NOT_CHANGED, str(number))
         elif entry.call == "reservation_change" and (growth := growths.get(number)):
             if growth.since >= max(since, 1) and any(each.tid not in growth.free for each in growth.accepted):
-                yield index, News(reservation_id, ON_CREDIT, str(number))
+                yield index, NewsItem(reservation_id, ON_CREDIT, str(number))
         elif entry.call in ("sign_change", "sign_change_paid") and number == case.revision:
             is_credit = number in growths and entry.who in [str(each.tid) for each in growths[number].accepted]
             if entry.call == "sign_change" or not is_credit:
                 signed.append(index)
     if signed and changes.since >= since and outcome_of(case) == "ok":
-        yield signed[0], News(reservation_id, CHANGED, str(case.revision))
+        yield signed[0], NewsItem(reservation_id, CHANGED, str(case.revision))

@@ -22,7 +22,7 @@ from ...engine.transactions._node_tasks import OFFLINE, OUTAGE, NodeTask, NodeTa
 from ...engine.transactions._reading import current_tasks
 from ...engine.transactions._relatives import read_successor_id
 from ...errors import WorkloadManagerError
-from ...rules import Case, NextAction, reverted, tasks_of
+from ...rules import NextAction, ReservationState, reverted, tasks_of
 from ...rules.lifecycle._task_kinds import RESERVATION_TASKS, TASK_KINDS
 from .._apprise import send
 from .._options import Http
@@ -30,7 +30,7 @@ from ._balance_news import BalanceTopics, iter_balance_parts
 from ._delivery import (
     USER_RATE,
     DeliveryState,
-    News,
+    NewsItem,
     Topic,
     address_checksum,
     has_allowance,
@@ -44,7 +44,7 @@ from ._farmer_news import farmer_part, node_part, refusal_part
 from ._incidents import INCIDENT_NEWS, follow_incidents, incident_part
 from ._messages import (
     OF_REVISION,
-    Part,
+    MessageItem,
     confirmation_request,
     message_of,
     name_app,
@@ -83,7 +83,7 @@ def _wants(prefs: Preferences, does: str) -> bool:
     return TASK_KINDS[does].notifies in prefs.about
 
 
-def _topic(reservation_id: int, does: str, case: Case | None, restored_id: int) -> Topic:
+def _topic(reservation_id: int, does: str, case: ReservationState | None, restored_id: int) -> Topic:
     """Return the topic of a task. A revision or an extension request that replaces another one is a new topic.
 
     So is an end after a restore of the store, as its customer may have dealt with the reminder since the backup.
@@ -117,7 +117,7 @@ def _topics_of(context: Context, preferences: Mapping[int, Preferences]) -> dict
     return {tid: {_topic(*each, cases.get(each[0]), restored_id) for each in topics} for tid, topics in found.items()}
 
 
-def _endings(delivery: DeliveryState) -> list[News]:
+def _endings(delivery: DeliveryState) -> list[NewsItem]:
     """Return the news that are sent even to an unconfirmed address."""
     return [each for each in delivery.news if each.kind in ENDED_BY_OTHERS]
 
@@ -263,7 +263,7 @@ class Notifier(pykka.ThreadingActor):
         ended = [each for each in delivery.news if each.kind not in _WITHOUT_REFUND]
         known |= current.keys() & {(each.reservation_id, "payment_returned") for each in ended}
         known |= {topic for topic, part in current.items() if part is None}
-        items: list[tuple[Topic | News, Part]] = [(each, part) for each, part in rendered.items() if part]
+        items: list[tuple[Topic | NewsItem, MessageItem]] = [(each, part) for each, part in rendered.items() if part]
         items += [(topic, part) for topic in sorted(current.keys() - known) if (part := current[topic])]
         chosen = dict(items if len(items) > _MAX_SEPARATE else items[:1])
         if not (chosen or stale) and known == delivery.topics:
@@ -273,11 +273,11 @@ class Notifier(pykka.ThreadingActor):
         news = [*stale, *(rendered.keys() & chosen.keys())]
         return self._deliver(tid, prefs, delivery, message, topics, news) and len(items) > len(chosen)
 
-    def _current(self, tid: int, prefs: Preferences, due: _Due) -> dict[Topic, Part | None]:
+    def _current(self, tid: int, prefs: Preferences, due: _Due) -> dict[Topic, MessageItem | None]:
         """Return the current tasks that a user subscribed to. Those without a part need no message."""
         context = self._context
         now = self._context.deadline_time()
-        current: dict[Topic, Part | None] = {
+        current: dict[Topic, MessageItem | None] = {
             topic: node_part(context, task) for topic, task in due.nodes.items() if 0 in due.reservation_ids
         }
         if 0 in due.reservation_ids:
@@ -293,7 +293,7 @@ class Notifier(pykka.ThreadingActor):
                     current[topic] = name_app(task_part(context, case, task), case)
         return current
 
-    def _render(self, news: News) -> Part | None:
+    def _render(self, news: NewsItem) -> MessageItem | None:
         """Return the text of some news; None if it is no longer true."""
         with self._context.store.read() as reader:
             record = reader.get(news.reservation_id)
@@ -302,7 +302,7 @@ class Notifier(pykka.ThreadingActor):
             return None
         return name_app(self._describe(case, news), case)
 
-    def _describe(self, case: Case, news: News) -> Part | None:
+    def _describe(self, case: ReservationState, news: NewsItem) -> MessageItem | None:
         if news.kind in INCIDENT_NEWS:
             return incident_part(case, news, self._context.clock())
         if news.kind in FARMER_NEWS:
@@ -320,7 +320,7 @@ class Notifier(pykka.ThreadingActor):
         delivery: DeliveryState,
         message: tuple[str, str] | None,
         topics: frozenset[Topic],
-        news: Collection[News],
+        news: Collection[NewsItem],
     ) -> bool:
         """Send a message, if there is one, and record these topics and news as delivered. Return whether it worked.
 

@@ -10,7 +10,7 @@ from support.http_app import Server
 from support.revisions import offer_change
 from support.world import GUEST, node, user
 
-from workloadmanager.rules import Availability, Case
+from workloadmanager.rules import Availability, ReservationState
 from workloadmanager.schema import to_dict, to_json
 
 PAGE = Path(__file__).parents[2] / "docs/reference/visibility.md"
@@ -50,7 +50,7 @@ def iter_structs(kind):
 
 def test_the_table_decides_on_each_stored_field_and_on_no_other(world):
     stored = dict(row for url in STORED for row in iter_models(world.manager.registry, f"tfgrid.{url}"))
-    stored |= dict(row for kind in (Case, Availability) for row in iter_structs(kind))
+    stored |= dict(row for kind in (ReservationState, Availability) for row in iter_structs(kind))
     assert stored == {name: everybody | parties for name, (everybody, parties) in TABLE.items()}
     assert not any(everybody & parties for everybody, parties in TABLE.values())
 

@@ -133,7 +133,9 @@ def test_a_draft_that_hides_data_is_signed_with_a_warning(grid):
     customer = drafts.Customer(TIDS["alice"], ALICE)
     text = (grid.folder / "compose.yaml").read_text()
     project = drafts.read_compose(text, "compose.yaml", drafts.folder_at(grid.folder))
-    change = drafts.App(grid.manager, project, "", int(time.time()), drafts.Sources(), "choir", "").revise(customer, 2)
+    change = drafts.AppDefinition(grid.manager, project, "", int(time.time()), drafts.Sources(), "choir", "").revise(
+        customer, 2
+    )
     with pytest.warns(UserWarning, match="out of sight"):
         change.sign(grid.manager, customer)
     assert grid.status(2).revision == 2

@@ -12,7 +12,7 @@ from support.waiting import until
 
 from workloadmanager import apps, drafts
 from workloadmanager.client import ssh_protocol
-from workloadmanager.drafts.building._builder import Built
+from workloadmanager.drafts.building._builder import BuiltImage
 from workloadmanager.errors import Conflict, InputError, Unavailable
 from workloadmanager.rules import parse_gwid, with_fields
 
@@ -36,7 +36,7 @@ class Builder:
         base, code = image.manifest.layers
         image.manifest = with_fields(image.manifest, layers=(with_fields(base, size=self.base_size), code))
         self.images[name] = image
-        return Built(name, "/", [])
+        return BuiltImage(name, "/", [])
 
     def save(self, name):
         if name not in self.images:

@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from workloadmanager.bcdb import Compacted, compact_store, open_store
+from workloadmanager.bcdb import CompactionResult, compact_store, open_store
 from workloadmanager.bcdb.tables._view import INDEX
 from workloadmanager.errors import Conflict, InputError, NotFound
 
@@ -41,7 +41,7 @@ def test_what_is_not_in_use_goes_back_to_the_disk(loose):
         assert done.after < 200_000 < 2_000_000 < done.before
         found = (loose / "data.mdb").stat()
         assert (found.st_size, found.st_mode & 0o777) == (done.after, 0o600)
-        assert compact_store(loose) == Compacted(done.after, done.after)
+        assert compact_store(loose) == CompactionResult(done.after, done.after)
         assert (loose / "data.mdb").stat().st_ino == found.st_ino
         with open_store(loose) as store:
             store.write(insert(number))

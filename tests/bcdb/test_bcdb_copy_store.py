@@ -5,7 +5,7 @@ from operator import methodcaller
 
 import pytest
 
-from workloadmanager.bcdb import Copy, SignatureUse, copy_store, open_store
+from workloadmanager.bcdb import CopyResult, SignatureUse, copy_store, open_store
 from workloadmanager.errors import Conflict
 
 from .stores import insert, record
@@ -56,9 +56,9 @@ def test_what_changed_is_copied_and_nothing_else(source, store):
         transaction.delete_document("users", "two")
 
     number = 3 * NUMBER + 7
-    assert copy_store(source, store) == Copy(number, number)
+    assert copy_store(source, store) == CopyResult(number, number)
     assert contents(store) == contents(source)
-    assert copy_store(source, store) == Copy(number, 0)
+    assert copy_store(source, store) == CopyResult(number, 0)
     source.write(change)
     assert copy_store(source, store).changed == 7  # with the counter of ids
     assert contents(store) == contents(source)

@@ -12,7 +12,7 @@ from pathlib import Path
 import lmdb
 import pytest
 
-from workloadmanager.bcdb import LAYOUT, Recognised, is_index_problem, open_store, recognise_store
+from workloadmanager.bcdb import LAYOUT, StoreFormat, is_index_problem, open_store, recognise_store
 from workloadmanager.bcdb._lmdb import refusal
 from workloadmanager.errors import Conflict, InputError, Overloaded, Unavailable
 
@@ -31,7 +31,7 @@ def test_what_was_stored_is_there_after_opening_again(directory):
         store.write(insert(1, 2, deadline=5))
         with store.entries() as (_, entries):
             before = list(entries)
-    assert recognise_store(directory) == Recognised(str(LAYOUT), pages=True)
+    assert recognise_store(directory) == StoreFormat(str(LAYOUT), pages=True)
     with open_store(directory) as store, store.entries() as (_, entries):
         assert list(entries) == before
         assert store.check() == []

@@ -10,7 +10,7 @@ from operator import methodcaller
 import psycopg
 import pytest
 
-from workloadmanager.bcdb import SignatureUse, Upgraded, open_store, upgrade_store
+from workloadmanager.bcdb import SignatureUse, UpgradeResult, open_store, upgrade_store
 from workloadmanager.bcdb.postgres import _transaction
 from workloadmanager.bcdb.postgres._store import describe
 from workloadmanager.errors import Conflict, InputError, Unavailable
@@ -252,8 +252,8 @@ def test_a_database_of_the_released_version_opens_whole(new_database):
     with pytest.raises(InputError, match="has layout 2; this version reads layout 15; stop its servers") as refusal:
         open_store(released)
     assert refusal.value.next_step == "bcdb upgrade"
-    assert upgrade_store(made) == Upgraded(0, 15)
-    assert upgrade_store(released) == Upgraded(2, 15)
+    assert upgrade_store(made) == UpgradeResult(0, 15)
+    assert upgrade_store(released) == UpgradeResult(2, 15)
     assert described(made) == described(released)
     with open_store(released) as store:
         assert has_everything(store)

@@ -68,7 +68,7 @@ def test_changes_are_refused_together_when_the_database_stays_away(store, way, m
     assert store.vitals().writes
     way.close()
     with monkeypatch.context() as patched:
-        patched.setattr(_connections.Backoff, "wait", lambda *_: pytest.fail("it was waited for"))
+        patched.setattr(_connections.FailoverBackoff, "wait", lambda *_: pytest.fail("it was waited for"))
         with pytest.raises(Unavailable, match="does not answer"):
             store.vitals()
     monkeypatch.setattr(_connections, "OUTAGE_TIMEOUT", 0.2)

@@ -5,7 +5,7 @@ import lzma
 import lmdb
 import pytest
 
-from workloadmanager.bcdb import LAYOUT, Upgraded, compact_store, open_store, restore_store, upgrade_store
+from workloadmanager.bcdb import LAYOUT, UpgradeResult, compact_store, open_store, restore_store, upgrade_store
 from workloadmanager.errors import Conflict, InputError
 
 from .stores import LAYOUTS, has_everything, interrupt_at
@@ -46,7 +46,7 @@ def test_there_is_a_store_of_every_earlier_layout():
 @pytest.mark.parametrize("work", [upgrade_store, lambda path: open_store(path).close()], ids=["upgrading", "opening"])
 def test_a_store_of_an_earlier_layout_becomes_one_of_today(old, layout, work):
     """With all that it holds, in the file itself."""
-    assert work(old) in (None, Upgraded(layout, LAYOUT))
+    assert work(old) in (None, UpgradeResult(layout, LAYOUT))
     assert layout_of(old) == str(LAYOUT)
     assert sorted(path.name for path in old.iterdir()) == ["data.mdb", "lock.mdb"]
     with open_store(old) as store:
@@ -67,7 +67,7 @@ def test_there_is_nothing_to_do_for_a_store_of_today(tmp_path, last_change):
     """Its file is not touched, and nothing is kept."""
     open_store(tmp_path / "store").close()
     before = last_change(tmp_path / "store" / "data.mdb")
-    assert upgrade_store(tmp_path / "store", keep=tmp_path / "kept") == Upgraded(LAYOUT, LAYOUT)
+    assert upgrade_store(tmp_path / "store", keep=tmp_path / "kept") == UpgradeResult(LAYOUT, LAYOUT)
     assert last_change(tmp_path / "store" / "data.mdb") == before
     assert not (tmp_path / "kept").exists()
 

@@ -121,7 +121,7 @@ def test_the_grid_of_the_dashboard_makes_up_snapshots_and_restores_them(grid):
     now = int(time.time())
     customer = drafts.Customer(manager.phonebook.add(name="careful", public_key=key.public_key).id, key)
     project = drafts.read_compose("services: {web: {image: nginx}}", "compose.yaml", None, {})
-    app = drafts.App(manager, project, "compose.yaml", now, drafts.Sources(), "shop", "shop")
+    app = drafts.AppDefinition(manager, project, "compose.yaml", now, drafts.Sources(), "shop", "shop")
     app.find(customer.tid)
     number = app.plan_order(customer, 86400).sign(manager, customer)
 
@@ -129,7 +129,7 @@ def test_the_grid_of_the_dashboard_makes_up_snapshots_and_restores_them(grid):
         grid.serve_visitors()
         return drafts.read_present(manager, number, customer)
 
-    backups = drafts.Backups(drafts.Repository("rest:https://vault.example/shop", {"RESTIC_PASSWORD": "secret"}))
+    backups = drafts.BackupConfig(drafts.Repository("rest:https://vault.example/shop", {"RESTIC_PASSWORD": "secret"}))
     drafts.set_backups(manager, settle(), backups, now).sign(manager, customer)
     drafts.stop_replaced(manager, settle(), now).sign(manager, customer)
     snapshots = settle().reply.status.backup.snapshots

@@ -6,7 +6,7 @@ from dataclasses import fields
 
 from workloadmanager.errors import InputError, Problem
 from workloadmanager.server import Limits
-from workloadmanager.server._state import Names
+from workloadmanager.server._state import CommandNames
 from workloadmanager.server.gedis import error_line
 from workloadmanager.server.gedis._commands import COMMANDS  # the table from which the server answers
 from workloadmanager.server.gedis._resp import Format
@@ -14,7 +14,7 @@ from workloadmanager.server.gedis._resp import Format
 from .pages import PAGES, REPOSITORY
 
 PAGE = (REPOSITORY / "docs" / "http.md").read_text(encoding="utf-8")
-ROUTES = Names().routes.values()
+ROUTES = CommandNames().routes.values()
 PREFIXES = sorted({name.rpartition(".")[0] for route in ROUTES for name in route.names})
 
 

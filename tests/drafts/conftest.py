@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 import workloadmanager
-from workloadmanager.drafts import Order, Sources, files_in
+from workloadmanager.drafts import FileOrder, Sources, files_in
 from workloadmanager.errors import InputError
 from workloadmanager.rules import options_of, unseal_options
 from workloadmanager.signing import Key, unseal
@@ -39,7 +39,9 @@ class DraftingWorld:
         self.manager.nodes_offer(node_id=key.node_id, **usual | offer)
 
     def order(self, text, name="order.yaml", **sources):
-        return Order(self.manager, text, name, int(time.time()), Sources(read_file=files_in(self.folder), **sources))
+        return FileOrder(
+            self.manager, text, name, int(time.time()), Sources(read_file=files_in(self.folder), **sources)
+        )
 
     def register(self, text, name="order.yaml", *, once=False, dry_run=False, **sources):
         """Register a text; return the reservation, with the options as its node reads them."""

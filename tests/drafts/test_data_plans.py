@@ -11,7 +11,7 @@ from support.backups import BackedUpApp
 from support.revisions import App
 
 from workloadmanager import drafts, rules
-from workloadmanager.drafts.revisions._data_plan import Revising, plan_data
+from workloadmanager.drafts.revisions._data_plan import RevisionComparison, plan_data
 
 pytestmark = pytest.mark.sweep
 
@@ -55,7 +55,7 @@ def test_the_plan_names_each_folder_that_a_node_would_hide_and_promises_no_move_
     wrong = []
     for (before, old), (after, new) in itertools.product(versions, repeat=2):
         result.data_json = json.dumps({"mounted_image_volumes" if locate(before, ROWS) else "image_volumes": [ROWS]})
-        plan = plan_data(Revising(reservation, old, new))
+        plan = plan_data(RevisionComparison(reservation, old, new))
         is_hidden = {folder.path: folder.is_hidden for folder in plan}
         said = {path for path in PATHS if is_hidden.get(rules.find_mountpoint(is_hidden, path))}
         hidden = list_hidden(before, after)
@@ -68,5 +68,5 @@ def test_data_that_only_the_backup_container_sees_is_out_of_sight(new_world):
     app = BackedUpApp(new_world)
     texts = (json.dumps(app.draft()), json.dumps(app.without(3)))
     versions = [rules.workloads_of(drafts.data_in(new_world.manager, text), rules.options_of(text)) for text in texts]
-    (folder,) = plan_data(Revising(app.reservation, *versions))
+    (folder,) = plan_data(RevisionComparison(app.reservation, *versions))
     assert (folder.service, folder.fate) == ("db", "unmounted")

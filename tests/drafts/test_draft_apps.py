@@ -5,7 +5,7 @@ import time
 import pytest
 from support.steps.managers import Between
 
-from workloadmanager.drafts import App, Customer, Sources, read_compose
+from workloadmanager.drafts import AppDefinition, Customer, Sources, read_compose
 from workloadmanager.errors import Conflict, InputError
 from workloadmanager.signing import sign
 
@@ -16,7 +16,9 @@ COMPOSE = "services: {web: {image: 'nginx:1', environment: {A: b}}}"
 
 
 def app_at(manager, text=COMPOSE):
-    app = App(manager, read_compose(text, "compose.yaml"), "compose.yaml", int(time.time()), Sources(), "", "shop")
+    app = AppDefinition(
+        manager, read_compose(text, "compose.yaml"), "compose.yaml", int(time.time()), Sources(), "", "shop"
+    )
     return app, app.find(CUSTOMER.tid)
 
 
@@ -73,7 +75,7 @@ def test_a_reservation_of_that_name_which_somebody_else_wrote_is_not_taken_over(
 def revise_with_order_file(grid, text, **sources):
     grid.add_node(OTHER, "south", features=["options", "change", "restarts"])
     ordered(grid.manager)
-    app = App(grid.manager, text, "order.yaml", int(time.time()), Sources(**sources), "shop", "")
+    app = AppDefinition(grid.manager, text, "order.yaml", int(time.time()), Sources(**sources), "shop", "")
     return app.revise(CUSTOMER, 1)
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from workloadmanager.drafts import Container, Requirements, draft_of, farms_with_capacity
+from workloadmanager.drafts import ContainerRequirements, Requirements, draft_of, farms_with_capacity
 from workloadmanager.errors import Unavailable
 
 from .conftest import HEAD, NODE, OTHER
@@ -26,7 +26,7 @@ def mixed(grid):
 
 @pytest.mark.parametrize("nodes", [[], ["north"]])
 def test_what_the_ssd_has_no_space_for_is_on_the_hard_disk_with_a_remark(mixed, nodes):
-    shop = Container(image="docker://docker.io/library/nginx:1", mounts=[(10, "/db"), (500, "/archive")])
+    shop = ContainerRequirements(image="docker://docker.io/library/nginx:1", mounts=[(10, "/db"), (500, "/archive")])
     draft = draft_of(mixed.manager, 1, Requirements(containers=[shop], disks=[30, 30], zdbs=[600], nodes=nodes))
     assert [each["type"] for each in draft.data["volumes"]] == ["SSD", "HDD", "SSD", "HDD"]
     assert draft.data["zdbs"][0]["disk_type"] == "hdd"

@@ -8,9 +8,9 @@ from support.steps.managers import Between
 
 from workloadmanager.drafts import (
     DATA,
-    App,
+    AppDefinition,
     Choices,
-    Container,
+    ContainerRequirements,
     Customer,
     Publication,
     Requirements,
@@ -60,7 +60,7 @@ def project_of(service="", extension="", publish=()):
 
 
 def first(manager, project, name="my_shop"):
-    app = App(manager, project, "compose.yaml", int(time.time()), Sources(), name, "")
+    app = AppDefinition(manager, project, "compose.yaml", int(time.time()), Sources(), name, "")
     return app.plan_order(Customer(1, ALICE))
 
 
@@ -192,7 +192,9 @@ def test_the_gateway_is_that_of_the_domain_or_else_online_or_else_of_the_same_fa
 
 def test_requirements_have_names(home):
     requirements = Requirements(
-        containers=[Container(image="docker://docker.io/library/nginx:1", publish=[Publication("Choir", 80)])]
+        containers=[
+            ContainerRequirements(image="docker://docker.io/library/nginx:1", publish=[Publication("Choir", 80)])
+        ]
     )
     data = draft_of(home.manager, 1, requirements).data | {"expiration_reservation": "+1d"}
     order = complete(home.manager.registry, {"customer_tid": 1, DATA: data}, int(time.time()))

@@ -6,8 +6,8 @@ import time
 import pytest
 
 from workloadmanager.drafts import (
-    App,
-    Container,
+    AppDefinition,
+    ContainerRequirements,
     Customer,
     ProjectDraft,
     Requirements,
@@ -35,7 +35,7 @@ containers:
     volumes: ["rows:/rows"]
 volumes: [{{name: rows, size: 5GiB}}]
 """
-DB = Container(
+DB = ContainerRequirements(
     image=image_address("postgres:15"),
     cpu=0.5,
     memory=512,
@@ -47,7 +47,7 @@ VARIABLES = {"PASSWORD": "sesame"}
 
 
 def up(grid, file):
-    app = App(grid.manager, file, "shop.yaml", int(time.time()), Sources(variables=VARIABLES), "shop", "")
+    app = AppDefinition(grid.manager, file, "shop.yaml", int(time.time()), Sources(variables=VARIABLES), "shop", "")
     app.find(1)
     return json.loads(app.plan_order(Customer(1, ALICE)).dry_run.reservation.json)
 
@@ -81,7 +81,7 @@ def test_each_way_places_connects_and_seals_alike(shared, way):
 
 def test_a_node_without_a_key_gets_no_secret_of_requirements_and_a_volume_there_gets_no_warning(grid):
     grid.manager.directory.add_node(node_id="node-1", farm_id=1)
-    container = Container(image=DB.image, secret_environment=VARIABLES)
+    container = ContainerRequirements(image=DB.image, secret_environment=VARIABLES)
     draft = draft_of(grid.manager, 1, Requirements(containers=[container], nodes=["node-1"]))
     assert draft.data["containers"][0]["secret_environment"] == {}
     assert any("No key of node-1" in remark for remark in draft.remarks)

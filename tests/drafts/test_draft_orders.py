@@ -2,7 +2,7 @@
 
 import pytest
 
-from workloadmanager.drafts import Container, Requirements, draft_of
+from workloadmanager.drafts import ContainerRequirements, Requirements, draft_of
 from workloadmanager.errors import Unavailable
 
 from .conftest import HEAD, NODE, OTHER, container_with
@@ -88,9 +88,11 @@ def test_fractions_of_cores_are_counted(grid):
 
 def test_the_roots_of_containers_are_counted(grid):
     grid.add_node(NODE, "north", ssd=5, root_size=2)
-    assert draft_of(grid.manager, 1, Requirements(containers=[Container(mounts=[(3, "/data")])])).data["containers"]
+    assert draft_of(grid.manager, 1, Requirements(containers=[ContainerRequirements(mounts=[(3, "/data")])])).data[
+        "containers"
+    ]
     with pytest.raises(Unavailable, match="6 GiB of disk with the roots of containers"):
-        draft_of(grid.manager, 1, Requirements(containers=[Container(mounts=[(4, "/data")])]))
+        draft_of(grid.manager, 1, Requirements(containers=[ContainerRequirements(mounts=[(4, "/data")])]))
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from workloadmanager.client.image_registry import Repository
-from workloadmanager.drafts import BuildPlan, Host, Logins, Sources, read_compose
+from workloadmanager.client.image_registry import ImageRepository
+from workloadmanager.drafts import BuildPlan, BuildTarget, RegistryLogins, Sources, read_compose
 from workloadmanager.errors import InputError
 from workloadmanager.rules import RegistryLogin
 
@@ -100,7 +100,7 @@ def registry(grid):
 @pytest.fixture
 def tried(grid, registry):
     def order(image, fields="", stored=None, **sources):
-        usual = {"asks_registries": True, "logins": Logins(stored=lambda _: stored)}
+        usual = {"asks_registries": True, "logins": RegistryLogins(stored=lambda _: stored)}
         return grid.register(container_with(fields, f"{registry.host}/{image}"), dry_run=True, **usual | sources)
 
     return order
@@ -145,15 +145,15 @@ def test_the_login_that_has_pushed_a_built_image_is_sent_only_if_she_names_it(tr
     image = f"private:build-0123456789ab-abcdef@{BUILT}"
     with pytest.raises(InputError, match="a token that can only pull"):
         tried(image, stored=LOGIN)
-    assert tried(image, logins=Logins({registry.host: LOGIN})).options[0].registry_login == LOGIN
+    assert tried(image, logins=RegistryLogins({registry.host: LOGIN})).options[0].registry_login == LOGIN
 
 
 def test_a_login_that_cannot_be_read_is_mentioned_only_if_the_image_needs_it(tried):
     def locked(_image):
         raise InputError("the key chain is locked")
 
-    assert tried("public:1", logins=Logins(stored=locked)).remarks == []
-    assert tried("private:1", logins=Logins(stored=locked)).remarks[-1] == "Warning: the key chain is locked."
+    assert tried("public:1", logins=RegistryLogins(stored=locked)).remarks == []
+    assert tried("private:1", logins=RegistryLogins(stored=locked)).remarks[-1] == "Warning: the key chain is locked."
 
 
 def test_the_file_decides_about_a_stored_login_if_it_wants_to(tried):
@@ -162,9 +162,9 @@ def test_the_file_decides_about_a_stored_login_if_it_wants_to(tried):
 
 
 def test_a_given_login_goes_only_with_the_images_of_its_registry(tried, registry):
-    made = tried("public:1", logins=Logins({"registry.example": LOGIN}))
+    made = tried("public:1", logins=RegistryLogins({"registry.example": LOGIN}))
     assert (made.options, "is not sent" in made.remarks[0]) == ([], True)
-    wrong = tried("private:1", logins=Logins({registry.host: RegistryLogin("alice", "wrong")}))
+    wrong = tried("private:1", logins=RegistryLogins({registry.host: RegistryLogin("alice", "wrong")}))
     assert "refuses your login" in wrong.remarks[0]
 
 
@@ -197,7 +197,7 @@ def test_a_registry_is_reached_through_the_proxy_of_the_environment_with_its_log
     monkeypatch.setenv("https_proxy", f"{scheme}alice:hunter%32@{registry.host}")
     monkeypatch.setenv("no_proxy", "")
     with (
-        closing(Repository("https://registry.invalid", "public", None)) as repository,
+        closing(ImageRepository("https://registry.invalid", "public", None)) as repository,
         pytest.raises(OSError, match="502"),
     ):
         repository.resolve("1")
@@ -248,14 +248,14 @@ def test_a_resolver_that_does_not_answer_holds_up_no_reservation(tried, registry
 def test_an_image_beside_a_build_is_built_only_if_she_cannot_pull_it(grid, registry, tmp_path, image, stored, is_built):
     (tmp_path / "Dockerfile").touch()
     project = read_compose(f"services: {{web: {{build: ., image: '{registry.host}/{image}'}}}}", "compose.yaml")
-    host = Host(grid.manager.nodes_find().nodes[0], {})
-    sources = Sources(asks_registries=True, logins=Logins(stored=lambda _: stored))
+    host = BuildTarget(grid.manager.nodes_find().nodes[0], {})
+    sources = Sources(asks_registries=True, logins=RegistryLogins(stored=lambda _: stored))
     assert bool(BuildPlan(project, tmp_path, host, sources, build=False, pull=False).jobs) == is_built
 
 
 def test_code_goes_to_no_registry_that_only_the_server_names(grid, tmp_path):
     project = read_compose("services: {web: {build: .}}", "compose.yaml", may_keep=True)
     images = {"web": f"docker://registry.example/web:build-0123456789ab-abcdef@{BUILT}"}
-    host = Host(grid.manager.nodes_find().nodes[0], images, is_signed=False)
+    host = BuildTarget(grid.manager.nodes_find().nodes[0], images, is_signed=False)
     with pytest.raises(InputError, match="needs a registry"):
         BuildPlan(project, tmp_path, host, Sources(), build=False, pull=False)

@@ -2,18 +2,18 @@
 
 import pytest
 
-from workloadmanager.engine import Documents
+from workloadmanager.engine import ReservationCodec
 
 
 @pytest.fixture
 def decoded(monkeypatch):
     """The ids of the reservations that are decoded from now on, once for each time."""
     ids = []
-    decode = Documents.case
+    decode = ReservationCodec.case
 
     def count(documents, record):
         ids.append(record.id)
         return decode(documents, record)
 
-    monkeypatch.setattr(Documents, "case", count)
+    monkeypatch.setattr(ReservationCodec, "case", count)
     return ids

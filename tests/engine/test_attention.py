@@ -5,7 +5,7 @@ from support.money import disks, set_prices
 from support.world import EXPIRED, GUEST, HOST, NOW, OPERATOR, World, node, user
 
 import workloadmanager
-from workloadmanager.engine import Documents
+from workloadmanager.engine import ReservationCodec
 from workloadmanager.engine.transactions._reading import catch_up, current_tasks
 
 
@@ -177,8 +177,10 @@ def test_the_order_of_urgency_follows_each_change_and_the_clock(world):
 @pytest.fixture
 def read(monkeypatch):
     """The ids of the reservations that are read for the table of tasks."""
-    ids, all_run = [], Documents.all_run
-    monkeypatch.setattr(Documents, "all_run", lambda self, record: ids.append(record.id) or all_run(self, record))
+    ids, all_run = [], ReservationCodec.all_run
+    monkeypatch.setattr(
+        ReservationCodec, "all_run", lambda self, record: ids.append(record.id) or all_run(self, record)
+    )
     return ids
 
 

@@ -5,7 +5,7 @@ from support.world import HOST, OPERATOR, user
 
 from workloadmanager.actors import Request
 from workloadmanager.engine import RateLimit
-from workloadmanager.engine.runtime._metrics import Polls
+from workloadmanager.engine.runtime._metrics import PollTimes
 from workloadmanager.errors import NotFound
 from workloadmanager.host.own_calls import CALLS
 
@@ -49,7 +49,7 @@ def test_polls_are_remembered_by_node(world, context):
 
 def test_polls_of_nodes_without_end_are_bounded():
     """After a day of silence, a node makes room for another."""
-    polls = Polls(limit=2)
+    polls = PollTimes(limit=2)
     for name in ("a", "d" * 10_000, "b", "c"):
         polls.note(name)
     assert ({node_id for _, node_id in polls.seconds_since_poll()}, polls.left_out) == ({"a", "b"}, 2)
@@ -61,7 +61,7 @@ def test_polls_of_nodes_without_end_are_bounded():
 
 def test_a_poll_is_stored_at_first_and_then_every_ten_minutes():
     now = iter([0, 1, 599, 600, 601, 602])
-    polls = Polls(clock=lambda: next(now))
+    polls = PollTimes(clock=lambda: next(now))
     assert [polls.note("a") for _ in range(5)] == [True, False, False, True, False]
     polls.forget("a")
     assert polls.note("a")

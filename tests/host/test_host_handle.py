@@ -13,7 +13,7 @@ import workloadmanager
 from workloadmanager.actors import Actor, ActorStopped
 from workloadmanager.engine import call_of
 from workloadmanager.errors import InputError, NotFound, Overloaded, Unavailable
-from workloadmanager.host._runtime import Calls  # what the methods of the handle are made of
+from workloadmanager.host._runtime import CallDispatcher  # what the methods of the handle are made of
 from workloadmanager.host.own_calls import CALLS, DIRECTORY_CALLS, PHONEBOOK_CALLS
 from workloadmanager.threebot import WorkloadManager
 
@@ -201,7 +201,7 @@ def test_everything_of_a_stopped_manager_is_freed():
 def test_a_full_inbox_names_the_call():
     """As every other error of a call does, also from a coroutine."""
     full = Full.start()
-    calls = Calls({"full": full}, timeout=10)
+    calls = CallDispatcher({"full": full}, timeout=10)
     for call in (lambda: calls.ask("full", {}), lambda: asyncio.run(calls.ask_async("full", {}))):
         with pytest.raises(Overloaded) as refusal:
             call()

@@ -9,7 +9,7 @@ import pytest
 
 from workloadmanager.bcdb import Record
 from workloadmanager.errors import Conflict, InputError, Unavailable
-from workloadmanager.threebot import Health, State
+from workloadmanager.threebot import CheckState, Health
 
 from ..bcdb.cutting import Way
 
@@ -24,7 +24,7 @@ def test_one_that_is_well_is_alive_and_ready(start, store_path):
     """Every check is as it should be, and there is nothing to do."""
     health = start(store_path).health()
     assert (health.alive, health.ready) == (True, True)
-    assert {(each.state, each.next) for each in health.checks} == {(State.ok, "")}
+    assert {(each.state, each.next) for each in health.checks} == {(CheckState.ok, "")}
     assert all(each.sentence for each in health.checks)
     assert Health.of(health.as_dict()) == health  # as it is sent to others
     assert json.loads(json.dumps(health.as_dict())) == health.as_dict()
@@ -39,7 +39,7 @@ def test_what_no_restart_would_help_makes_it_not_ready_but_alive(start, tmp_path
     assert "workloadmanager_actors_down 1.0" in manager.metrics()
     shutil.rmtree(tmp_path / "store")
     health = manager.health()
-    assert (health.alive, health.ready, check(health, "space").state) == (True, False, State.wrong)
+    assert (health.alive, health.ready, check(health, "space").state) == (True, False, CheckState.wrong)
 
 
 def test_a_store_whose_last_backup_is_old_needs_a_new_one(start, tmp_path):
@@ -47,17 +47,20 @@ def test_a_store_whose_last_backup_is_old_needs_a_new_one(start, tmp_path):
     hours = 0
     manager = start(tmp_path / "store", clock=lambda: time.time() + 3600 * hours)
     found = check(manager.health(), "backup")
-    assert (found.state, found.sentence) == (State.ok, "no backup of the server's store was made")
+    assert (found.state, found.sentence) == (CheckState.ok, "no backup of the server's store was made")
     manager.store.write(lambda transaction: transaction.insert(Record(1, 0, int(time.time()), 1, 0, (), b"")))
-    assert check(manager.health(), "backup").state is State.ok
+    assert check(manager.health(), "backup").state is CheckState.ok
     hours = 31
-    assert check(manager.health(), "backup").state is State.warning
+    assert check(manager.health(), "backup").state is CheckState.warning
     hours = 0
     manager.store.backup(tmp_path / "backup")
-    assert check(manager.health(), "backup").state is State.ok
+    assert check(manager.health(), "backup").state is CheckState.ok
     hours = 31
     found = check(manager.health(), "backup")
-    assert (found.state, found.sentence) == (State.warning, "the last backup of the server's store is 31 hours old")
+    assert (found.state, found.sentence) == (
+        CheckState.warning,
+        "the last backup of the server's store is 31 hours old",
+    )
     assert "workloadmanager bcdb backup" in found.next
 
 
@@ -72,9 +75,9 @@ def test_a_backup_that_failed_is_reported_until_one_is_made(start, tmp_path, fol
     manager.stop()
     manager = start(tmp_path / "store")
     found = check(manager.health(), "backup")
-    assert (found.state, found.sentence.partition(" at ")[0]) == (State.warning, "a backup failed")
+    assert (found.state, found.sentence.partition(" at ")[0]) == (CheckState.warning, "a backup failed")
     manager.store.backup(tmp_path / "backup")
-    assert check(manager.health(), "backup").state is State.ok
+    assert check(manager.health(), "backup").state is CheckState.ok
 
 
 def test_one_that_was_stopped_is_not_alive(start):
@@ -84,7 +87,7 @@ def test_one_that_was_stopped_is_not_alive(start):
     health = manager.health()
     assert (health.alive, health.ready) == (False, False)
     assert check(health, "threads").next == "restart it"
-    assert check(health, "store").state is State.wrong
+    assert check(health, "store").state is CheckState.wrong
 
 
 def test_a_writer_that_hangs_makes_it_not_alive(start, monkeypatch):
@@ -145,7 +148,7 @@ def test_a_store_that_is_nearly_full_is_warned_of_and_then_wrong(start, tmp_path
 
     with pytest.raises(Unavailable):
         fill()
-    assert list(dict.fromkeys(states)) == [State.ok, State.warning, State.wrong]
+    assert list(dict.fromkeys(states)) == [CheckState.ok, CheckState.warning, CheckState.wrong]
     health = manager.health()
     assert "refused" in check(health, "store").sentence
     assert (health.alive, health.ready) == (True, False)
@@ -160,7 +163,7 @@ def test_deadlines_that_nobody_applies_are_found(start, clock):
     manager = start(clock=behind)
     manager.store.write(lambda transaction: transaction.insert(Record(1, 3, 1000, 1, clock() - 600, (), b"\x90")))
     late = check(manager.health(), "sweep")
-    assert late.state is State.wrong
+    assert late.state is CheckState.wrong
     assert late.sentence.startswith("deadlines are not applied: 1 passed, the first 600 s ago, at 20")
 
 
@@ -172,6 +175,6 @@ def test_a_clock_that_was_set_back_is_found(start, clock):
     for behind in (0, 60, 7200):
         clock.now -= behind
         states.append(check(manager.health(), "clock").state)
-    assert states == [State.ok, State.warning, State.wrong]
+    assert states == [CheckState.ok, CheckState.warning, CheckState.wrong]
     manager.store.write(lambda transaction: transaction.insert(Record(2, 3, 2**62, 1, 0, (), b"\x90")))
     assert "hours behind the last registration, which was at 9999-12-31" in check(manager.health(), "clock").sentence

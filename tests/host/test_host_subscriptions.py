@@ -14,7 +14,7 @@ from support.world import NOW, World
 
 import workloadmanager
 from workloadmanager.actors import Actor
-from workloadmanager.engine import History
+from workloadmanager.engine import HistoryCodec
 from workloadmanager.errors import InputError, Unavailable
 from workloadmanager.threebot import Event, EventsMissed
 
@@ -135,7 +135,7 @@ def test_a_subscriber_that_falls_too_far_behind_learns_it_and_goes_on(new_world,
     new_world.manager.subscribe(recorder)
     reservation = new_world.register()
     recorder.take()
-    entry = History(new_world.manager.registry).encode(epoch=NOW, call="note", who="", from_state="", to_state="")
+    entry = HistoryCodec(new_world.manager.registry).encode(epoch=NOW, call="note", who="", from_state="", to_state="")
 
     def append_entries(transaction):
         for _ in range(entries):

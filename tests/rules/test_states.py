@@ -12,7 +12,7 @@ from workloadmanager.rules import (
     DeadlinePassed,
     KnownEntries,
     Settings,
-    Step,
+    Transition,
     apply,
     envelope,
     farmers_of,
@@ -208,7 +208,7 @@ def test_the_rules_say_the_same_to_a_program_that_uses_them_alone(world):
     with pytest.raises(InputError, match=f"{world.north.node_id}: not in the directory"):
         farmers_of(data, KnownEntries(needs(one)), Settings())
     case = open_case(one, farmers=(1,), placements=placements_of(data), customer_signed=False).case
-    assert apply(case, DeadlinePassed(), data.expiration_provisioning - 1) == Step(case, changed=False)
+    assert apply(case, DeadlinePassed(), data.expiration_provisioning - 1) == Transition(case, changed=False)
     with pytest.raises(Conflict, match=r"expired at 2027-01-15 .* UTC: this comes too late"):
         apply(case, CustomerSigned("00"), data.expiration_provisioning)
     assert hand_out(case, "", schema) == []

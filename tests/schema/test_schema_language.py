@@ -5,7 +5,7 @@ import textwrap
 import pytest
 
 from workloadmanager.errors import SchemaError
-from workloadmanager.schema import Block, Registry, read_blocks
+from workloadmanager.schema import Registry, SchemaBlock, read_blocks
 
 TOML = """
 # The whole file.
@@ -291,8 +291,8 @@ def test_numbered_lines_may_follow_plain_ones_in_any_order(schema_from):
 def test_a_docstring_is_cut_into_its_blocks():
     """The help is what remains."""
     blocks = read_blocks(DOCSTRING)
-    assert blocks.input == Block("node_id = (S)  # a node\nepoch = (I)", 5)
-    assert (blocks.output, blocks.acl) == (Block("!some.url.1", 10), Block("admin", 18))
+    assert blocks.input == SchemaBlock("node_id = (S)  # a node\nepoch = (I)", 5)
+    assert (blocks.output, blocks.acl) == (SchemaBlock("!some.url.1", 10), SchemaBlock("admin", 18))
     help_text = "List reservations.\n\nEvery filter may be empty.\n\n```python\nask({})\n```\n\nRules: docs."
     assert blocks.help == help_text
 

@@ -5,7 +5,7 @@ import os
 import pytest
 
 from workloadmanager.errors import InputError, SchemaError
-from workloadmanager.schema import Reference, Registry, Schema, read_tables
+from workloadmanager.schema import Registry, Schema, SchemaReference, read_tables
 
 
 def write(folder, **files):
@@ -184,7 +184,7 @@ def test_a_block_of_fields_becomes_a_schema():
 def test_a_block_may_be_a_reference(block):
     registry = Registry()
     reference = registry.add_block(block, url="actors.a.b.get.out", source="get")
-    assert isinstance(reference, Reference)
+    assert isinstance(reference, SchemaReference)
     assert reference.url == "some.url.1"
     assert registry.urls() == []
 

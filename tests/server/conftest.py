@@ -12,7 +12,7 @@ from support.world import Clock
 import workloadmanager
 from workloadmanager.server import Gedis
 from workloadmanager.server._server import Server
-from workloadmanager.server._state import Names  # private: these servers get the tests' own clocks
+from workloadmanager.server._state import CommandNames  # private: these servers get the tests' own clocks
 
 from .hosting import NAMES, TCP, Client, Gate, logged, write_gates
 
@@ -81,7 +81,7 @@ def seconds():
 def serve(manager, seconds):
     """Serve the calls of the shared workload manager once more, with the clock of the test: ``serve(closed=True)``."""
     packages = [("test.gates", {name: manager.actors[name].actor_class for name in NAMES})]
-    names = Names(packages=packages)
+    names = CommandNames(packages=packages)
     with ExitStack() as servers:
 
         def serve_one(**given):

@@ -17,7 +17,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 import workloadmanager
 from workloadmanager.errors import Conflict, Unavailable
-from workloadmanager.server import Configuration, Gedis, Http, Limits, Ready, check, serve
+from workloadmanager.server import Configuration, Gedis, Http, Limits, ReadyService, check, serve
 
 from .hosting import HOLD, TCP, Gate, command
 
@@ -197,7 +197,7 @@ def test_addresses_where_nobody_has_to_log_in_are_warned_of():
         ({"legacy": True}, legacy),
     ):
         checked = check(Configuration(store=":memory:", listen=("tcp://127.0.0.1:0",), **options))
-        described = Ready(checked, SimpleNamespace(addresses=addresses)).described()
+        described = ReadyService(checked, SimpleNamespace(addresses=addresses)).described()
         assert [address for address, _, is_risk in described if is_risk] == [*expected, "http://10.0.0.1:3/metrics"]
 
 

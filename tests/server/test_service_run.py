@@ -17,7 +17,7 @@ from support.world import World
 
 from workloadmanager.bcdb import open_store, without_password
 from workloadmanager.cli import main
-from workloadmanager.engine import Documents
+from workloadmanager.engine import ReservationCodec
 from workloadmanager.errors import InputError, Unavailable
 from workloadmanager.server import Configuration, check, notify, serve
 
@@ -72,8 +72,10 @@ def test_it_is_ready_when_its_dashboard_has_read_what_waits(tmp_path, monkeypatc
     with World(path=str(tmp_path)) as world:
         world.clock.now = now = int(time.time())
         made = world.register(world.order(expiration_provisioning=now + 3600, expiration_reservation=now + 7200))
-    read, seen, all_run = [], [], Documents.all_run
-    monkeypatch.setattr(Documents, "all_run", lambda self, record: read.append(record.id) or all_run(self, record))
+    read, seen, all_run = [], [], ReservationCodec.all_run
+    monkeypatch.setattr(
+        ReservationCodec, "all_run", lambda self, record: read.append(record.id) or all_run(self, record)
+    )
 
     def announce(_):
         seen.extend(read)

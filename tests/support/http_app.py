@@ -9,7 +9,7 @@ from support.wire import make_state
 from workloadmanager.server import Address, Gedis, Http
 from workloadmanager.server._access import LOGIN, Login
 from workloadmanager.server.http import http_app
-from workloadmanager.threebot import Calls
+from workloadmanager.threebot import CallDispatcher
 
 SECRET = "operator-0123456789-abcdefgh"  # noqa: S105 - of this test
 _HOSTS = {8900: "127.0.0.1", 8443: "10.0.0.1"}
@@ -30,7 +30,9 @@ class Server:
         manager = world.manager
         gedis = _OpenAtLoopback(**options)
         self._login = Login.start()
-        calls = Calls(ChainMap({LOGIN: self._login}, manager.actors), 30)  # each actor starts at its first call
+        calls = CallDispatcher(
+            ChainMap({LOGIN: self._login}, manager.actors), 30
+        )  # each actor starts at its first call
         self.state = make_state(
             manager._runtime.context,
             calls,

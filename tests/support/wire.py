@@ -3,8 +3,8 @@
 import queue
 
 from workloadmanager.common.address import parse_address
-from workloadmanager.server._state import Names, ServerState
-from workloadmanager.server.gedis import Connection, Connections
+from workloadmanager.server._state import CommandNames, ServerState
+from workloadmanager.server.gedis import GedisConnection, GedisConnections
 from workloadmanager.threebot import Health
 
 SECONDS = 15
@@ -14,7 +14,7 @@ SECONDS = 15
 def make_state(context, calls, options, **others):
     """Return a `ServerState`: healthy and without metrics, unless these are given."""
     well = {"health": lambda: Health(alive=True, ready=True, checks=()), "metrics": str}
-    facts = {"names": Names(), "version": "1.2.3", **well, **others}
+    facts = {"names": CommandNames(), "version": "1.2.3", **well, **others}
     return ServerState(calls=calls, context=context, gedis=options, **facts)
 
 
@@ -33,7 +33,7 @@ class Wire:
         self._peer = peer
         self._answers = queue.SimpleQueue()
         address = "unix:///run/wm.sock" if is_open else "tcp://192.0.2.1:8901"
-        self.connection = Connection(Connections(state), parse_address(address), self)
+        self.connection = GedisConnection(GedisConnections(state), parse_address(address), self)
         self.connection.connection_made(self)  # type: ignore[arg-type]  # it has what a connection asks of a transport
 
     def send(self, *pieces):

@@ -12,11 +12,11 @@ from costs.extremes import DOCUMENT_BYTES, list_collections, list_nestings, list
 
 from workloadmanager.engine import schemas_of
 from workloadmanager.rules import Site, WorkloadOptions
-from workloadmanager.server._state import Names
+from workloadmanager.server._state import CommandNames
 from workloadmanager.server.http._legacy import _CALLS as LEGACY_ROUTES
 from workloadmanager.server.http._table import BASE, TABLE, WITH_BODY
 
-ROUTES = Names().routes
+ROUTES = CommandNames().routes
 EXTRAS = [
     *((name,) for name in ("name", "prices", "devices", "kept", "delete_data", "options", "publish")),
     *(("options", 0, name) for name in WorkloadOptions.__struct_fields__),

@@ -50,7 +50,7 @@ class FormCustomer(Customer):
 
     def order(self):
         world = self.grid.world
-        container = drafts.Container(
+        container = drafts.ContainerRequirements(
             image=IMAGE,
             memory=64,
             environment={"WITNESS": self.witness.url},

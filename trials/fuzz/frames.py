@@ -11,7 +11,7 @@ from support.wire import Wire, make_state
 
 from workloadmanager.server import Gedis, Limits
 from workloadmanager.server._access import LOGIN, Login
-from workloadmanager.threebot import Calls
+from workloadmanager.threebot import CallDispatcher
 
 from .grid import SECONDS, FuzzedManager
 
@@ -29,7 +29,7 @@ class Server(FuzzedManager):
         super().__init__()
         self.actors[LOGIN] = Login.start()
         secrets = {"user:1": "secret-of-the-customer", "node:node-3": "secret-of-the-third-node"}
-        calls = Calls(self.actors, timeout=SECONDS)
+        calls = CallDispatcher(self.actors, timeout=SECONDS)
         self.state = make_state(self.context, calls, Gedis(secrets=secrets, limits=LIMITS))
 
 

@@ -7,7 +7,7 @@ from typing import Annotated
 from typer import Option
 
 from ..._lazy import apps, rules
-from ...reservations._changing import Run
+from ...reservations._changing import CommandRun
 
 DURATION = """How long the new reservation runs; by default as long as the old one, and at least 30d. At a private farm
 it gets years, and after leaving one 30d. With balances 30d, or what they cover, but at least 3d."""
@@ -20,7 +20,7 @@ BACKUP = "The store or the URL for the backups of the new reservation; by defaul
 NewBackup = Annotated[str, Option("--backup", metavar="STORE|URL", help=BACKUP)]
 
 
-def carry_out(run: Run, plan: apps.Plan[apps.App], question: str) -> None:
+def carry_out(run: CommandRun, plan: apps.Plan[apps.App], question: str) -> None:
     """Review and apply a plan, and say what is left of the app that it replaces."""
     session = run.session
     if isinstance(plan, apps.OrderPlan):

@@ -28,7 +28,7 @@ Live = Annotated[bool, Option("--live", help="Write under the running program, a
 def gwid_of(session: Session, text: str) -> str:
     """Return the global id of a workload, also for ``choir/db``, to a command that has no ``--key``."""
     try:
-        return Target(session, text).gwid
+        return WorkloadArgument(session, text).gwid
     except InputError as error:
         if error.path != "--key":
             raise
@@ -37,7 +37,7 @@ def gwid_of(session: Session, text: str) -> str:
 
 
 @dataclass
-class Target:
+class WorkloadArgument:
     """A workload as it was typed, with the value of ``--key``. Each part is looked up at its first use."""
 
     session: Session
@@ -75,7 +75,7 @@ def open_connection(
 ) -> Iterator[client.SshConnection]:
     """Log in at the node of a workload, for a command that needs the server no more."""
     with session.handle_or_client:  # closed before the tool, which can take days
-        target = Target(session, gwid, key)
+        target = WorkloadArgument(session, gwid, key)
         if has_to_run and apps.find_suspension(target.remote.app):  # its node knows neither the reason nor the way out
             apps.refuse_expired(target.remote.app)
         connection = target.connect()

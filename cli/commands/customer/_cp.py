@@ -21,7 +21,7 @@ from ...reservations._customer import OwnKey
 from ._connection import Live, open_connection, run_tool
 from ._services import select_service
 from ._streams import Archive, Write, new_archive
-from ._up_files import Name, Owner
+from ._up_files import AppOwner, Name
 
 _PLACE = "SERVICE:PATH, a path on this computer, or - for tar on"
 
@@ -49,7 +49,7 @@ def copy_files(
     exists = os.path.exists if follow_link else os.path.lexists
     if to_service and source != STANDARD and not exists(source):
         raise NotFound(f"there is no file {printable(source)}")
-    gwid = select_service(Owner(session, key), from_service or to_service, name)
+    gwid = select_service(AppOwner(session, key), from_service or to_service, name)
     with open_connection(session, gwid, key) as connection:
         if to_service:
             _copy_in(connection, source, target, keeps_owners=archive, follows=follow_link, live=live)

@@ -21,10 +21,10 @@ from ..._lazy import client, rules
 from ..._session import Session
 from ...reservations._access import connect_hint
 from ...reservations._customer import OwnKey
-from ._connection import Target
+from ._connection import WorkloadArgument
 from ._services import Services, read_services, select_services
 from ._streams import Write, complain, escaping_writer_of
-from ._up_files import Name, Owner
+from ._up_files import AppOwner, Name
 
 Follow = Annotated[bool, Option("--follow", "-f", help="Go on with new lines, until Ctrl-C.")]
 TAIL = "Only the last lines of each service; all, or 0, for all."
@@ -56,19 +56,22 @@ def print_logs(
     It logs in at the node with your key. Without that, or at an older node, this computer has to be connected to the
     container's network.
     """
-    selection = select_services(Owner(session, key), services or (), name)
+    selection = select_services(AppOwner(session, key), services or (), name)
     request = client.ssh_protocol.Logs(lines, follow, timestamps, _read_since(since))
     write = escaping_writer_of(sys.stdout)
     if len(selection.workloads) == 1:
         with ExitStack() as stack:
             with session.handle_or_client:  # closed before the logs, which can take days
-                read = stack.enter_context(_open_logs(Target(session, selection.find_gwid(session), key), request))
+                read = stack.enter_context(
+                    _open_logs(WorkloadArgument(session, selection.find_gwid(session), key), request)
+                )
             read(write)
         return
     reply, found = read_services(session, selection)
     width = max(len(service.name) for service in found)
     targets = {
-        f"{printable(service.name):{width}} | ": Target(session, service.status.workload_id, key) for service in found
+        f"{printable(service.name):{width}} | ": WorkloadArgument(session, service.status.workload_id, key)
+        for service in found
     }
     if int(reply.reservation.next_action) in rules.SIGNING:  # one refusal says it for all services
         next(iter(targets.values())).remote.require_deployed()
@@ -109,7 +112,7 @@ def _read_moment(text: str) -> float:
     return time() - seconds_in(text)
 
 
-def _read_in_turn(targets: Mapping[str, Target], request: client.ssh_protocol.Logs, write: Write) -> Errors:
+def _read_in_turn(targets: Mapping[str, WorkloadArgument], request: client.ssh_protocol.Logs, write: Write) -> Errors:
     """Write the logs of containers, given by their prefixes, one after the other."""
     for prefix, target in targets.items():
         try:
@@ -120,7 +123,7 @@ def _read_in_turn(targets: Mapping[str, Target], request: client.ssh_protocol.Lo
 
 
 def _follow_all(
-    session: Session, targets: Mapping[str, Target], request: client.ssh_protocol.Logs, write: Write
+    session: Session, targets: Mapping[str, WorkloadArgument], request: client.ssh_protocol.Logs, write: Write
 ) -> Errors:
     """Write the lines of containers as they come. Only this thread writes, so that it notices a closed pipe."""
     events = Queue[bytes | Exception | None](maxsize=1)  # None is the end of a log
@@ -175,7 +178,7 @@ def _copy_lines(read: Reader, prefix: str, write: Write) -> None:
 
 
 @contextmanager
-def _open_logs(target: Target, request: client.ssh_protocol.Logs) -> Iterator[Reader]:
+def _open_logs(target: WorkloadArgument, request: client.ssh_protocol.Logs) -> Iterator[Reader]:
     """Yield the reader of a workload's logs: over SSH, or else inside its network. It does not use the server."""
     target.remote.require_deployed()
     try:
@@ -203,7 +206,7 @@ def _read_in_tunnel(address: str, gwid: str, request: client.ssh_protocol.Logs, 
         write(piece)
 
 
-def _address_in_tunnel(target: Target, without: WorkloadManagerError) -> str:
+def _address_in_tunnel(target: WorkloadArgument, without: WorkloadManagerError) -> str:
     """Return the address of a workload's node in its network. An error also says why SSH failed."""
     label = target.remote.label
     node_id = target.remote.status.node_id

@@ -14,8 +14,8 @@ from ..._entries import counted_signatures
 from ..._lazy import apps, drafts, rules, signing
 from ..._session import Session
 from ..._text import Style, time_text
-from ...reservations._changing import Run, confirm
-from ...reservations._confirming import Amount, Expected, Extension, checked_request
+from ...reservations._changing import CommandRun, confirm
+from ...reservations._confirming import Amount, ExpectedPayment, Extension, checked_request
 from ...reservations._customer import OwnKey, find_reservation_id, find_signer
 from ...reservations._expiry import say_consent, say_renewal
 from ...reservations._money import cost_of, say_how_to_pay
@@ -62,7 +62,7 @@ def extend(
     if signer == order.customer_tid and (until or added):
         if amount or extension:
             raise InputError("use --until or --for to ask for an end, or --amount or --extension to confirm a payment")
-        answer = _ask_for_end(Run(session, drafts.Customer(signer, pair), yes), reservation, added, until)
+        answer = _ask_for_end(CommandRun(session, drafts.Customer(signer, pair), yes), reservation, added, until)
     elif added:
         message = f"only the customer, {session.name_of(order.customer_tid)}, can ask for another end"
         raise InputError(f"{message}; name the end that you expect with --until", path="--for")
@@ -75,7 +75,7 @@ def extend(
         is_farmer = any(payment.farmer_tid == signer for payment in status.payments)
         agrees = ("sign_extend", str(signer)) in waiting or ("sign_extend" in dict(waiting) and not is_farmer)
         purpose = rules.Purpose.extend if agrees and not extension else rules.Purpose.extend_paid
-        answer = answer_request(session, reply, purpose, (signer, pair), Expected(until, amount, extension))
+        answer = answer_request(session, reply, purpose, (signer, pair), ExpectedPayment(until, amount, extension))
     now = session.manager.reservation_get(reservation_id=reservation, status=True)
     label = apps.AppLabel.of(now)
     ends = now.status.ends
@@ -92,7 +92,7 @@ def extend(
     session.next_step(label.status_command)
 
 
-def _ask_for_end(run: Run, reservation_id: int, duration: str, until: str) -> SigningProgress:
+def _ask_for_end(run: CommandRun, reservation_id: int, duration: str, until: str) -> SigningProgress:
     """Sign the customer's request. At a terminal, ask before one that is likely a mistake.
 
     Elsewhere, only a replaced app is refused. Any other could expire while its script fails unnoticed.
@@ -112,7 +112,7 @@ def answer_request(
     reply: ReservationWithHistoryAndStatus,
     purpose: rules.Purpose,
     signer: tuple[int, signing.Key],
-    expected: Expected,
+    expected: ExpectedPayment,
 ) -> SigningProgress:
     """Show an extension request to a co-signer or farmer, and sign that one, even if it is replaced meanwhile."""
     asked = checked_request(session, reply, signer[0], expected, as_farmer=purpose is rules.Purpose.extend_paid)
@@ -137,7 +137,7 @@ def renew(
     """
     reservation = find_reservation_id(session, key, app, tid)
     signer = drafts.Customer(*find_signer(session, key, tid))
-    with Run(session, signer).open_client() as client:
+    with CommandRun(session, signer).open_client() as client:
         plan = client.plan_renew(reservation, until=until, off=off)
         after = plan.apply()
     status = after.status

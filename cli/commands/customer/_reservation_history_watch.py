@@ -82,7 +82,7 @@ def watch(
     wanted = frozenset(map(str, until or (State.invalid, State.deleted)))
     seen = 0
     polls = poll_history(session, reservation)
-    progress = apps.Tracker(manager=session.manager)
+    progress = apps.ProgressTracker(manager=session.manager)
     with adding_advice(session):
         for reply in apps.follow(session.manager, polls, wanted, timeout=timeout, interval=interval):
             for entry in () if session.as_json else reply.history[seen:]:

@@ -96,7 +96,7 @@ def new(
         network="network" if file == STANDARD else Path(file).stem,
         with_access=not no_access,
     )
-    questions = Questions(defaults=yes)
+    questions = OptionPrompts(defaults=yes)
     user = _customer(session, customer, questions)
     _complete(session, requirements, one, ssh_key, questions)
     duration = _duration(duration or questions.answer("--for", "Duration", _suggest_duration(session), _duration))
@@ -104,7 +104,7 @@ def new(
     _write(session, files, user, duration, _draft(session, user.id, requirements, access))
 
 
-def _customer(session: Session, text: str, questions: Questions) -> UserEntry:
+def _customer(session: Session, text: str, questions: OptionPrompts) -> UserEntry:
     """Return the customer: from the option, the login, the only user, or the answer."""
     manager = session.manager
     role, _, own = (session.option("role") or "").partition(":")
@@ -168,19 +168,19 @@ def _draft(session: Session, customer_tid: int, requirements: drafts.Requirement
     return draft
 
 
-class Files(NamedTuple):
-    """The new files."""
+class NewFiles(NamedTuple):
+    """The files that ``reservation new`` writes."""
 
     order: str
     form: str  # the format of the order file
     access: str  # the file for wg-quick; empty to keep it with the keys
 
 
-def _new_files(session: Session, file: str, access: str, *, no_access: bool) -> Files:
+def _new_files(session: Session, file: str, access: str, *, no_access: bool) -> NewFiles:
     """Return the files to write. Their names are checked before any question is asked."""
     refuse_existing(file)
     check_access_file(access, no_access=no_access)
-    return Files(file, "json" if session.as_json and file == STANDARD else drafts.format_of(file), access)
+    return NewFiles(file, "json" if session.as_json and file == STANDARD else drafts.format_of(file), access)
 
 
 def _suggest_duration(session: Session) -> str:
@@ -195,7 +195,7 @@ def _duration(text: str) -> str:
     return text
 
 
-def _write(session: Session, files: Files, user: UserEntry, duration: str, draft: drafts.Draft) -> None:
+def _write(session: Session, files: NewFiles, user: UserEntry, duration: str, draft: drafts.Draft) -> None:
     """Write the file, and the one for wg-quick if there is one; both or none."""
     file, form, access = files
     if access and "networks" not in draft.data:
@@ -226,7 +226,11 @@ def _write(session: Session, files: Files, user: UserEntry, duration: str, draft
 
 
 def _complete(
-    session: Session, requirements: drafts.Requirements, one: drafts.Container, ssh_key: str, questions: Questions
+    session: Session,
+    requirements: drafts.Requirements,
+    one: drafts.ContainerRequirements,
+    ssh_key: str,
+    questions: OptionPrompts,
 ) -> None:
     """Ask for what the options leave out of the workloads. ``one`` is a container without its image."""
     for_containers = one.environment or one.secret_environment or one.mounts or one.publish
@@ -243,10 +247,10 @@ def _complete(
 
 def _container(
     cpu: str, memory: str, environment: Sequence[str], secrets: Sequence[str], mounts: Sequence[tuple[int, str]]
-) -> drafts.Container:
+) -> drafts.ContainerRequirements:
     names = [("--secret", f"{name}=") for name in secrets]  # a secret may have to be typed, so it is asked for last
     variables = drafts.variables_of([*(("--env", text) for text in environment), *names])
-    return drafts.Container(
+    return drafts.ContainerRequirements(
         cpu=_cores(cpu),
         memory=size_in(memory, "MiB", path="--memory"),
         environment={name: value for name, value in variables.items() if name not in secrets},
@@ -292,7 +296,7 @@ def _ssh_keys(file: str) -> list[str]:
     return drafts.ssh_keys_of(read_text(str(Path(file).expanduser())), file, path="--ssh-key")
 
 
-class Questions:
+class OptionPrompts:
     """Asks for the values of missing options at a terminal; elsewhere it reports them all at once.
 
     With ``defaults`` it asks nothing, and takes the defaults.

@@ -8,10 +8,10 @@ from typer import Argument, Option
 
 from ..._command import Timeout, command
 from ..._session import Session
-from ...reservations._changing import DeleteData, DryRun, HideData, Run, Yes
+from ...reservations._changing import CommandRun, DeleteData, DryRun, HideData, Yes
 from ...reservations._customer import OwnKey, find_customer_of, find_reservation_id
 from ._services import select_services
-from ._up_files import Owner
+from ._up_files import AppOwner
 
 if TYPE_CHECKING:
     pass
@@ -40,8 +40,8 @@ def rollback(
     if source and source.name == "COMMANDLINE":  # also an empty word, as from a variable that is not set
         reservation_id = find_reservation_id(session, key, reservation.strip())
     else:
-        reservation_id = select_services(Owner(session, key), (), "").reservation_id
-    run = Run(session, find_customer_of(session, key, reservation_id), yes, dry_run, timeout)
+        reservation_id = select_services(AppOwner(session, key), (), "").reservation_id
+    run = CommandRun(session, find_customer_of(session, key, reservation_id), yes, dry_run, timeout)
     with run.open_client() as client:
         plan = client.plan_rollback(reservation_id, to=to, hide_data=hide_data or (), delete_data=delete_data or ())
         run.carry_out(plan)

@@ -13,7 +13,7 @@ from ..._file_option import get_files
 from ..._lazy import apps, drafts, rules
 from ..._session import Session
 from ...reservations._customer import find_numeric_name, find_reservation_id
-from ._up_files import Owner, find_reservation, list_services_here, open_app
+from ._up_files import AppOwner, find_reservation, list_services_here, open_app
 
 if TYPE_CHECKING:
     from ....models.documents import Container
@@ -25,7 +25,7 @@ SERVICE = "A service of the Compose file in this folder; or of any app, as choir
 OneService = Annotated[str, Argument(metavar="SERVICE", help=SERVICE)]
 
 
-class Selection(NamedTuple):
+class ServiceSelection(NamedTuple):
     """An app, and some of its services."""
 
     reservation_id: int
@@ -41,7 +41,7 @@ class Selection(NamedTuple):
         return drafts.gwid_of(session.manager, self.workloads[0])
 
 
-class Service(NamedTuple):
+class RunningService(NamedTuple):
     """A container of the current revision, with its status."""
 
     container: Container
@@ -53,7 +53,9 @@ class Service(NamedTuple):
         return self.status.name or self.status.workload_id
 
 
-def select_services(owner: Owner, typed: Sequence[str], name: str, *, needs_service: bool = False) -> Selection:
+def select_services(
+    owner: AppOwner, typed: Sequence[str], name: str, *, needs_service: bool = False
+) -> ServiceSelection:
     """Return what the arguments and ``--name`` mean. As in Compose, a service of this folder's file wins over an app.
 
     With ``needs_service``, a single word is never an app.
@@ -74,15 +76,15 @@ def select_services(owner: Owner, typed: Sequence[str], name: str, *, needs_serv
         if words[0].lower() not in services_here:
             return _select_app(owner, words[0], services_here)
     _, reservation = find_reservation(session, owner, open_app(session, owner, "", name))
-    return Selection(reservation.id, words)
+    return ServiceSelection(reservation.id, words)
 
 
-def select_service(owner: Owner, typed: str, name: str) -> str:
+def select_service(owner: AppOwner, typed: str, name: str) -> str:
     """Return the global id of the one service that an argument and ``--name`` mean."""
     return select_services(owner, [typed], name, needs_service=True).find_gwid(owner.session)
 
 
-def read_services(session: Session, selection: Selection) -> tuple[ReservationWithStatus, list[Service]]:
+def read_services(session: Session, selection: ServiceSelection) -> tuple[ReservationWithStatus, list[RunningService]]:
     """Return the reservation of a selection with its status, and the selected services in the order of its file."""
     reservation_id = selection.reservation_id
     reply = session.current_calls.reservation_get(reservation_id=reservation_id, status=True)
@@ -91,7 +93,7 @@ def read_services(session: Session, selection: Selection) -> tuple[ReservationWi
     for container in reply.reservation.data_reservation.containers:
         gwid = rules.format_gwid(reservation_id, container.workload_id)
         if gwid in statuses:
-            services[gwid] = Service(container, statuses[gwid])
+            services[gwid] = RunningService(container, statuses[gwid])
     label = apps.AppLabel.of(reply)
     if not services:
         raise NotFound(f"{label} has no containers", next_step=label.status_command)
@@ -103,7 +105,7 @@ def read_services(session: Session, selection: Selection) -> tuple[ReservationWi
     return reply, [service for gwid, service in services.items() if gwid in named or not named]
 
 
-def _respell_gwid(owner: Owner, word: str, *, may_be_app: bool) -> str:
+def _respell_gwid(owner: AppOwner, word: str, *, may_be_app: bool) -> str:
     """Return ``+7/2`` for ``7-2``, unless that is the name of an app. Other words stay as they are."""
     gwid = re.fullmatch(r"\+?([0-9]+)-([0-9]+)", word)
     if gwid is None or (may_be_app and find_numeric_name(owner.session, owner.key, word)):
@@ -111,18 +113,18 @@ def _respell_gwid(owner: Owner, word: str, *, may_be_app: bool) -> str:
     return f"+{gwid[1]}/{gwid[2]}"
 
 
-def _select_in_app(owner: Owner, words: Sequence[str], name: str) -> Selection:
+def _select_in_app(owner: AppOwner, words: Sequence[str], name: str) -> ServiceSelection:
     named = {word.partition("/")[0].lower() for word in words}
     if name or len({app.removeprefix("+") for app in named}) > 1:
         raise InputError("name one app, and in one way: choir/web choir/db, or --name choir web db")
     services = [word.partition("/")[2] for word in words]
     reservation_id = find_reservation_id(owner.session, owner.key, min(named, key=len))  # 7 can be a name, unlike +7
-    return Selection(reservation_id, services if all(services) else ())
+    return ServiceSelection(reservation_id, services if all(services) else ())
 
 
-def _select_app(owner: Owner, app: str, services_here: Sequence[str]) -> Selection:
+def _select_app(owner: AppOwner, app: str, services_here: Sequence[str]) -> ServiceSelection:
     try:
-        return Selection(find_reservation_id(owner.session, owner.key, app), ())
+        return ServiceSelection(find_reservation_id(owner.session, owner.key, app), ())
     except NotFound as error:
         if services_here:
             error.add_note(f"The services of this folder are {', '.join(services_here)}.")

@@ -37,7 +37,7 @@ PORTS = "A port of this computer and one of the container, as 8080:80. One numbe
 MAX_PORT = 65_535
 
 
-class ListFilters(TypedDict):
+class WorkloadFilters(TypedDict):
     """The arguments of `workloads_list` and `reservation_list` that the options give."""
 
     node_id: str
@@ -57,7 +57,7 @@ def list_workloads(
 ) -> None:
     """List the workloads that nodes have to run or delete."""
     node_id = drafts.node_of(session.manager, node) if node else ""
-    filters = ListFilters(node_id=node_id, epoch=epoch_of(session.manager, epoch), cursor=cursor, limit=limit)
+    filters = WorkloadFilters(node_id=node_id, epoch=epoch_of(session.manager, epoch), cursor=cursor, limit=limit)
     if node_id and not session.as_json:
         reply = _with_real_durations(session, filters)
     else:
@@ -82,7 +82,7 @@ def get_workload(session: Session, gwid: Gwid) -> None:
                     session.note(f"Status on {workload.node_id}: {_status_text(workload)}")
 
 
-def _with_real_durations(session: Session, filters: ListFilters) -> WorkloadList:
+def _with_real_durations(session: Session, filters: WorkloadFilters) -> WorkloadList:
     """Return the workloads of a node with the time that is paid."""
     reply = session.as_person.workloads_list(**filters, ends=True)
     for workload, end in zip(reply.workloads, reply.ends, strict=True):
@@ -91,7 +91,7 @@ def _with_real_durations(session: Session, filters: ListFilters) -> WorkloadList
     return reply
 
 
-def _reports(session: Session, filters: ListFilters) -> dict[str, str]:
+def _reports(session: Session, filters: WorkloadFilters) -> dict[str, str]:
     """Return what nodes reported on workloads, by global id."""
     found = defaultdict[str, list[str]](list)
     with suppress(WorkloadManagerError):
@@ -230,7 +230,7 @@ def usage(session: Session, gwid: Gwid, *, key: OwnKey = "") -> None:
     rows += [(name, format_bytes(amount.used), format_bytes(amount.limit), amount) for name, amount in sizes.items()]
     for mountpoint, files in report.files.items():
         rows.append((f"files {mountpoint}", f"{files.used:,}", f"{files.limit:,}", files))
-    columns: list[Column[tuple[str, str, str, client.ssh_protocol.Amount]]] = [
+    columns: list[Column[tuple[str, str, str, client.ssh_protocol.UsageAmount]]] = [
         Column("", lambda row: row[0]),
         Column("used", lambda row: row[1], right=True),
         Column("of", lambda row: f"{row[2]} for all apps" if row[3].shared else row[2], right=True),

@@ -15,7 +15,7 @@ from typer import Argument, Option
 from ....common.amounts import parse_grace
 from ....common.words import date, span
 from ....errors import NotFound
-from ..._command import Misuse, command
+from ..._command import CommandLineError, command
 from ..._entries import KEPT, refuse_nothing
 from ..._lazy import address, drafts, schema
 from ..._option_groups import with_option_group
@@ -100,7 +100,7 @@ def _logged_in_user(session: Session) -> int:
     """Return the threebot id of the user who is logged in, as the default of ``--farmer``."""
     kind, _, tid = (session.client.role if session.server else "").partition(":")
     if kind != "user":
-        raise Misuse("Missing option '--farmer': name the user who owns the farm, or log in as her")
+        raise CommandLineError("Missing option '--farmer': name the user who owns the farm, or log in as her")
     return int(tid)
 
 

@@ -84,7 +84,7 @@ def list_nodes(session: Session, *, farm: OfFarm = "") -> None:
         session.note(f"There are {len(nodes) - len(found)} more: name a farm with --farm, or list all with --json")
 
 
-class Sizes(TypedDict, total=False):
+class FreeCapacityFilter(TypedDict, total=False):
     """The arguments of `nodes_find` for the free memory, in MiB, and the free disk space, in GiB."""
 
     memory: int
@@ -109,7 +109,7 @@ def find_nodes(
 
     Nodes that were not seen lately, or never reported their capacity, come last.
     """
-    sizes = Sizes()
+    sizes = FreeCapacityFilter()
     if memory:
         sizes["memory"] = size_in(memory, "MiB", path="--memory")
     if hdd:

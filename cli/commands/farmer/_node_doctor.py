@@ -45,7 +45,9 @@ def diagnose(
         advice = (
             "workloadmanager node join URL TOKEN, with the token from https://HOST/offer; --connect checks a server"
         )
-        manager = [host.Check("server", host.State.ok, "no server is named, so only this machine is checked", advice)]
+        manager = [
+            host.Check("server", host.CheckState.ok, "no server is named, so only this machine is checked", advice)
+        ]
     else:
         manager = [check for check in check_manager(session) if check.name in CONNECTION]
     report(

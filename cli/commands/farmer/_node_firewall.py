@@ -12,11 +12,11 @@ from ....errors import Unavailable, printable
 from ..._session import Session
 
 if TYPE_CHECKING:
-    from ....node.firewalls._openings import Needs
+    from ....node.firewalls._openings import RequiredTraffic
     from ....node.firewalls._rules import Blockage
 
 
-def read_blockages(session: Session, needs: Needs) -> list[Blockage]:
+def read_blockages(session: Session, needs: RequiredTraffic) -> list[Blockage]:
     """Return what the firewalls block. If they cannot be read, only warn of that."""
     from ....node.firewalls._openings import find_blockages
 
@@ -35,7 +35,7 @@ def _show_rules(session: Session, blockages: Sequence[Blockage]) -> None:
             session.note(f"  {shlex.join(command)}")
 
 
-def offer_to_open(session: Session, needs: Needs, *, choice: bool | None, yes: bool = False) -> bool | None:
+def offer_to_open(session: Session, needs: RequiredTraffic, *, choice: bool | None, yes: bool = False) -> bool | None:
     """Do as `ask_to_open` does, for a node."""
     from ....node.firewalls._openings import has_openings
 
@@ -45,7 +45,9 @@ def offer_to_open(session: Session, needs: Needs, *, choice: bool | None, yes: b
     return ask_to_open(session, needs, question, choice=choice, yes=yes)
 
 
-def ask_to_open(session: Session, needs: Needs, question: str, *, choice: bool | None, yes: bool) -> bool | None:
+def ask_to_open(
+    session: Session, needs: RequiredTraffic, question: str, *, choice: bool | None, yes: bool
+) -> bool | None:
     """Show the rules that are missing, and add them with the user's consent. Return the value for --open-firewall."""
     from ....node.firewalls._openings import open_blockages
 

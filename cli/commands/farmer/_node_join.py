@@ -32,7 +32,7 @@ from ._sudo import as_root, own_program
 if TYPE_CHECKING:
     from ....models.manager import Manager
     from ....models.replies import FoundNode, JoinedNode
-    from ....node import Options
+    from ....node import MachineOptions
 
 START_TIMEOUT = 180  # seconds until the node has to poll; it first makes a file system and starts a container
 POLL_INTERVAL = 0.5  # seconds between two checks
@@ -60,7 +60,7 @@ def join_farm(
     from ....directory.calls.tokens import token_in
     from ....node import problems
     from ....node.doctor._machine import check_firewall
-    from ....node.firewalls._openings import Needs
+    from ....node.firewalls._openings import RequiredTraffic
 
     token = token_in(token)
     typed.argv()  # which refuses what a unit cannot hold
@@ -78,7 +78,7 @@ def join_farm(
         client.connect(server, role=f"node:{key.node_id}", key=key, connect_timeout=CONNECT_TIMEOUT)
     )
     _examine(session, manager, server, options)
-    needs = Needs.of_node(options).omit_taken_ports()
+    needs = RequiredTraffic.of_node(options).omit_taken_ports()
     typed = replace(typed, open_firewall=offer_to_open(session, needs, choice=typed.open_firewall))
     firewall = check_firewall(needs)
     warn_of_nat(session, typed)
@@ -94,7 +94,7 @@ def join_farm(
         return
     session.note("The server has taken the token. Starting the node…")
     found = start_node(manager, server, key.node_id, options.folder, run)
-    if firewall.state is host.State.ok:
+    if firewall.state is host.CheckState.ok:
         session.say(result, f"{said}, and polls for workloads.")
     else:
         session.say(result | {"problem": firewall.sentence}, f"{said}, but {firewall.sentence}: {firewall.next}.")
@@ -118,7 +118,7 @@ def _find_farmer(remote: client.Client, farm_id: int) -> int:
     return 0
 
 
-def _examine(session: Session, remote: client.Client, server: str, options: Options) -> None:
+def _examine(session: Session, remote: client.Client, server: str, options: MachineOptions) -> None:
     """Refuse what ``node doctor`` finds wrong, and print its warnings."""
     from ....node import check_containers_once, examine
     from ....node.doctor._gateway import examine_gateway
@@ -128,11 +128,11 @@ def _examine(session: Session, remote: client.Client, server: str, options: Opti
     found = [check for check in check_server(remote, server) if check.name in CONNECTION]
     found += examine(options.folder, as_root=as_root(), ssh_port=options.ssh_port)
     found += examine_gateway(options.folder, options.gateway) if options.gateway else ()
-    _refuse(check for check in found if check.state is host.State.wrong)
+    _refuse(check for check in found if check.state is host.CheckState.wrong)
     _refuse(check_containers_once(options.folder))  # as the node would at its start
     warn_of_unwritable(session, options.shares, options.folder, options.owner_id)
     for check in found:
-        if check.state is host.State.warning and check.name != "firewall":
+        if check.state is host.CheckState.warning and check.name != "firewall":
             session.note(f"Warning: {check.sentence}; {check.next}")
 
 

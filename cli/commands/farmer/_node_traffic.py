@@ -17,7 +17,7 @@ from ._node_options import NODE_FOLDER, NodeFolder
 from ._sudo import needing_root
 
 if TYPE_CHECKING:
-    from ....node import AppTraffic, Destination
+    from ....node import AppTraffic, TrafficDestination
 
 TO = "List who has connected to this IP address or CIDR range."
 MAX_SHOWN = 3  # destinations of each app
@@ -25,7 +25,7 @@ MAX_SHOWN = 3  # destinations of each app
 
 class _Match(NamedTuple):
     app: AppTraffic
-    destination: Destination
+    destination: TrafficDestination
 
 
 @command("node traffic", "", "--to 203.0.113.9", shared=("as_json",))
@@ -64,7 +64,7 @@ def _label_customer(app: AppTraffic) -> str:
     return f"{printable(app.customer)} ({app.customer_tid})".strip()
 
 
-def _format_port(destination: Destination) -> str:
+def _format_port(destination: TrafficDestination) -> str:
     return f"{destination.port}/{destination.protocol}" if destination.port else destination.protocol
 
 

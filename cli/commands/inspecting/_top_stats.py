@@ -17,9 +17,9 @@ from ..._lazy import apps, client
 from ..._session import Session
 from ..._text import Column
 from ...reservations._customer import OwnKey
-from ..customer._connection import Target
+from ..customer._connection import WorkloadArgument
 from ..customer._services import Services, read_services, select_services
-from ..customer._up_files import Name, Owner
+from ..customer._up_files import AppOwner, Name
 
 _INTERVAL = 2.0  # seconds between two tables of stats
 
@@ -28,7 +28,7 @@ _INTERVAL = 2.0  # seconds between two tables of stats
 def list_processes(session: Session, services: Services = None, *, key: OwnKey = "", name: Name = "") -> None:
     """The ids of processes and users are those in the container. Its image needs no ps."""
     protocol = client.ssh_protocol
-    with _connect(Owner(session, key), services, name) as connections:
+    with _connect(AppOwner(session, key), services, name) as connections:
         found = {
             service: apps.ask_node(connection, protocol.Top(), list[client.ssh_protocol.Process])
             for service, connection in connections.items()
@@ -54,7 +54,7 @@ def print_stats(
     name: Name = "",
 ) -> None:
     """It prints a table every few seconds, until Ctrl-C."""
-    with _connect(Owner(session, key), services, name) as connections:
+    with _connect(AppOwner(session, key), services, name) as connections:
         _print_usage(session, connections)
         while not (no_stream or session.as_json):
             sleep(_INTERVAL)
@@ -80,18 +80,18 @@ def _print_usage(session: Session, connections: Mapping[str, client.SshConnectio
     session.rows({"services": msgspec.to_builtins(reports)}, list(reports), columns=columns, empty="")
 
 
-def _describe_cores(cores: client.ssh_protocol.Amount) -> str:
+def _describe_cores(cores: client.ssh_protocol.UsageAmount) -> str:
     return f"{cores.used:.2f}" if cores.shared else f"{cores.used:.2f} of {cores.limit:g}"
 
 
-def _describe_share(amount: client.ssh_protocol.Amount) -> str:
+def _describe_share(amount: client.ssh_protocol.UsageAmount) -> str:
     if amount.shared:
         return format_bytes(amount.used)
     return f"{format_bytes(amount.used)} of {format_bytes(amount.limit)}"
 
 
 @contextmanager
-def _connect(owner: Owner, typed: list[str] | None, name: str) -> Iterator[dict[str, client.SshConnection]]:
+def _connect(owner: AppOwner, typed: list[str] | None, name: str) -> Iterator[dict[str, client.SshConnection]]:
     """Yield connections to the selected services that are neither stopped nor done, by their names."""
     session = owner.session
     selection = select_services(owner, typed or (), name)
@@ -101,7 +101,7 @@ def _connect(owner: Owner, typed: list[str] | None, name: str) -> Iterator[dict[
             reply, services = read_services(session, selection)
             for service in services:
                 if not (service.status.stopped or service.status.done):
-                    target = Target(session, service.status.workload_id, owner.key)
+                    target = WorkloadArgument(session, service.status.workload_id, owner.key)
                     connections[service.name] = stack.enter_context(target.connect())
         if not connections:
             raise Conflict("none of these services runs", next_step=f"ps {apps.AppLabel.of(reply).selection}")

@@ -6,7 +6,7 @@ from contextlib import suppress
 from ....common.words import count
 from ....drafts import is_store
 from ....errors import WorkloadManagerError
-from ....host import Check, State
+from ....host import Check, CheckState
 from ....models.manager import Manager
 from ....rules.hosting._uploads import CODE_VOLUME
 
@@ -28,6 +28,6 @@ def check_app_backups(manager: Manager, tid: int | None = None) -> Iterator[Chec
                 unsaved.append(status.name or f"reservation {reservation.id}")
     if unsaved:
         advice = "in the folder of each app: workloadmanager up --backup URL"
-        yield Check("app backups", State.warning, f"the volumes of {', '.join(unsaved)} are in no backup", advice)
+        yield Check("app backups", CheckState.warning, f"the volumes of {', '.join(unsaved)} are in no backup", advice)
     elif saved:
-        yield Check("app backups", State.ok, f"backups are on for all volumes, of {count(saved, 'app')}")
+        yield Check("app backups", CheckState.ok, f"backups are on for all volumes, of {count(saved, 'app')}")

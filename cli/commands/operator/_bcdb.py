@@ -52,7 +52,7 @@ def _check_books(store: bcdb.Store) -> list[str]:
     registry = schema.Registry()
     registry.add_folder(models.FOLDER)
     with store.read() as reader:
-        return engine.check_books(engine.Documents(registry), reader)
+        return engine.check_books(engine.ReservationCodec(registry), reader)
 
 
 @command("bcdb rebuild")

@@ -21,9 +21,9 @@ from .... import bcdb
 from ....common.mounts import Mount, list_mounts
 from ....common.paths import path_exists
 from ....common.words import count, duration, format_bytes
-from ....engine import History
+from ....engine import HistoryCodec
 from ....errors import Message, WorkloadManagerError, printable
-from ....host import Check, State, backup_check, clock_check, deadline_check, disk_check, space_check, usage_check
+from ....host import Check, CheckState, backup_check, clock_check, deadline_check, disk_check, space_check, usage_check
 from ....host._health import notification_checks
 from ....schema import Registry
 from ..._command import REFUSED
@@ -35,7 +35,7 @@ from ._progress import show_progress
 if TYPE_CHECKING:
     from ....models.replies import HistoryEntry
 
-OK, WARNING, WRONG = State
+OK, WARNING, WRONG = CheckState
 STYLES = {OK: Style.DIM, WARNING: Style.SECRET, WRONG: Style.ERROR}
 
 MAX_SKEW = 10  # seconds between two clocks; more is a warning
@@ -288,7 +288,7 @@ def _limit_here() -> Check:
     return Check("open files", WARNING, sentence, advice)
 
 
-def _other_layout(layout: str, newest: int, older: State | None, advice: str) -> Check:
+def _other_layout(layout: str, newest: int, older: CheckState | None, advice: str) -> Check:
     """Return the check of another layout; ``older`` is its state, and None if the layout is newer."""
     if older:
         return Check("layout", older, f"the store has layout {layout}, and this version uses {newest}", advice)
@@ -296,7 +296,7 @@ def _other_layout(layout: str, newest: int, older: State | None, advice: str) ->
     return Check("layout", WRONG, sentence, "install the version of this package that made it")
 
 
-def _consistency(found: bcdb.Examined, *, pages: str = "", restoring: str) -> Iterator[Check]:
+def _consistency(found: bcdb.StoreCheck, *, pages: str = "", restoring: str) -> Iterator[Check]:
     """Report whether the indexes match the documents, and how to repair them."""
     if not found.problems and found.looked_at == found.documents:
         yield Check("agreement", OK, f"the store is consistent, {count(found.documents, 'document')}{pages}")
@@ -310,7 +310,7 @@ def _consistency(found: bcdb.Examined, *, pages: str = "", restoring: str) -> It
         yield Check("agreement", WRONG, count(more, "more problem"), "workloadmanager bcdb check")
 
 
-def _usage(found: bcdb.Examination) -> Iterator[Check]:
+def _usage(found: bcdb.DiskStoreCheck) -> Iterator[Check]:
     """Report how much of the store and of its file is in use."""
     yield space_check(found.in_use, found.map_size)
     unused = max(found.size - found.in_use, 0)
@@ -321,7 +321,7 @@ def _usage(found: bcdb.Examination) -> Iterator[Check]:
         yield Check("unused", OK, sentence)
 
 
-def _readers(found: bcdb.Examination) -> Iterator[Check]:
+def _readers(found: bcdb.DiskStoreCheck) -> Iterator[Check]:
     """Report readers that keep old pages in use."""
     if found.killed:
         sentence = f"{count(found.killed, 'reader')} of killed processes kept the store from reusing space"
@@ -335,7 +335,7 @@ def _readers(found: bcdb.Examination) -> Iterator[Check]:
         yield Check("readers", OK, "no process reads an old state")
 
 
-def _progress(found: bcdb.Examined, *, runs: bool) -> Iterator[Check]:
+def _progress(found: bcdb.StoreCheck, *, runs: bool) -> Iterator[Check]:
     """Check the clock, the deadlines, the queues of the nodes, and the notifications."""
     now = int(time.time())
     yield clock_check(found.last_epoch, now, wrong_from=0)  # so that any difference sets the exit status
@@ -351,9 +351,9 @@ def _progress(found: bcdb.Examined, *, runs: bool) -> Iterator[Check]:
     yield from notification_checks(found.refusals, now)
 
 
-def _work(found: bcdb.Examined, now: int) -> Iterator[Check]:
+def _work(found: bcdb.StoreCheck, now: int) -> Iterator[Check]:
     """Report the nodes that do not fetch their work."""
-    history = History(Registry())
+    history = HistoryCodec(Registry())
     old = []
     for work in found.work:
         with suppress(WorkloadManagerError):  # an entry that is missing or cannot be read has no time

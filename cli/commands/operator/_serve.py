@@ -19,7 +19,7 @@ from typer import Option
 
 from ....common.configuration import OPTIONS, Configuration
 from ....errors import WorkloadManagerError, printable
-from ..._command import REFUSED, Misuse, command
+from ..._command import REFUSED, CommandLineError, command
 from ..._lazy import address, server
 from ..._session import Session
 from ..._text import Style, is_journal, paint
@@ -98,7 +98,7 @@ def serve(
         session.say({"fine": True}, f"The configuration is valid{', and a test message was sent' if notify else ''}.")
         return
     if notify:
-        raise Misuse("--notify needs --check-config")
+        raise CommandLineError("--notify needs --check-config")
     with server.logging_to(form=configuration.log_format, level=configuration.log_level):
         try:
             server.serve(server.check(configuration, problems), partial(_announce, session, configuration))
@@ -109,7 +109,7 @@ def serve(
             raise typer.Exit(REFUSED) from error
 
 
-def _announce(session: Session, configuration: Configuration, ready: server.Ready) -> None:
+def _announce(session: Session, configuration: Configuration, ready: server.ReadyService) -> None:
     """Print the addresses of the service, and what to type next."""
     gedis, http = (
         [{"address": str(address), "open": is_open} for address, is_open in found]
@@ -127,7 +127,7 @@ def _announce(session: Session, configuration: Configuration, ready: server.Read
     session.result(document, "\n".join(lines))
 
 
-def _first_steps(ready: server.Ready, configuration: Configuration) -> Iterator[str]:
+def _first_steps(ready: server.ReadyService, configuration: Configuration) -> Iterator[str]:
     """Yield commands that work at the easiest address. If all are closed, say how others and the operator get in."""
     gedis, http = ([(at, is_open or at in ready.own) for at, is_open in each] for each in (ready.addresses, ready.http))
     easiest, is_open = min(gedis, key=lambda each: (not each[1], EASIEST.index(each[0].scheme)))

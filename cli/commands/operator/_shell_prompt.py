@@ -21,7 +21,7 @@ from ....host import WorkloadManager
 from ....models import FOLDER
 from ....schema import Property, Registry
 from ....threebot._launcher import j, package
-from ..._command import REFUSED, Misuse
+from ..._command import REFUSED, CommandLineError
 from ..._session import Session
 from ..._text import Column, Style, describe, error_lines, model_of, on_screen, paint, plain, table
 
@@ -30,7 +30,7 @@ WELCOME = """workloadmanager {version}
 """
 
 
-class Shown(str):
+class RawOutput(str):
     """A string that the prompt shows without quotes, and with its colours."""
 
     __slots__ = ()
@@ -47,7 +47,7 @@ class Shown(str):
         return ANSI(self)
 
 
-def fields(model: object) -> Shown:
+def fields(model: object) -> RawOutput:
     """Explain the fields of a model, which is a class or an object of one: ``fields(Reservation)``."""
     schema = model_of(model)
     if schema is None:
@@ -59,7 +59,7 @@ def fields(model: object) -> Shown:
         Column("what it is", _help_of),
     )
     heading = f"{paint(Style.HEADING, schema.type.__name__)}  {paint(Style.DIM, schema.url)}"
-    return Shown("\n".join(part for part in (heading, schema.help, table(columns, schema.properties)) if part))
+    return RawOutput("\n".join(part for part in (heading, schema.help, table(columns, schema.properties)) if part))
 
 
 def _type_name(annotation: Any) -> str:  # noqa: ANN401 - whatever a field is annotated with
@@ -93,7 +93,9 @@ def run(session: Session, code: str, packages: Sequence[str]) -> int:
         stack.callback(package.stop)
         if session.server is not None:
             if packages:
-                raise Misuse("--packages runs packages here, and not in a server; name its store with --store")
+                raise CommandLineError(
+                    "--packages runs packages here, and not in a server; name its store with --store"
+                )
             names["wm"] = session.manager
         elif session.option("store") is not None or session.configuration or session.settings() or packages:
             names["wm"] = _start(session, packages)
@@ -153,7 +155,7 @@ def _open_prompt(names: dict[str, Any]) -> None:
         library = (error.name or "").partition(".")[0]
         if library not in ("prompt_toolkit", "ptpython"):
             raise
-        raise Misuse(describe_missing("the prompt", library, "shell")) from error
+        raise CommandLineError(describe_missing("the prompt", library, "shell")) from error
     begin = "wm is running" if "wm" in names else "start with wm = package.workloadmanager.start()"
     prompt.app.output.write(WELCOME.format(version=version("workloadmanager"), begin=begin))
     prompt.run()
@@ -167,6 +169,8 @@ def make_prompt(names: dict[str, Any], *, history: Path | None = None, **termina
     from ptpython.repl import PythonRepl
 
     class Repl(PythonRepl):
+        """The Python prompt of ``workloadmanager shell``."""
+
         def eval(self, line: str) -> object:
             """Run a line. `_` keeps the value itself; the return value is what is shown, as commands show it."""
             awaits = _awaits(line, self.get_compiler_flags())
@@ -174,9 +178,9 @@ def make_prompt(names: dict[str, Any], *, history: Path | None = None, **termina
                 value = asyncio.run(self.eval_async(line)) if awaits else super().eval(line)
             except WorkloadManagerError as error:
                 name = paint(Style.ERROR, type(error).__name__)
-                return Shown("\n".join(f"{name}: {each}" for each in error_lines(error)))
+                return RawOutput("\n".join(f"{name}: {each}" for each in error_lines(error)))
             text = describe(value)
-            return value if text is None else Shown(text)
+            return value if text is None else RawOutput(text)
 
     repl = Repl(get_globals=lambda: names, history_filename=None if history is None else str(history), **terminal)
     repl.title = "workloadmanager "

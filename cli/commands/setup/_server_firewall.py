@@ -4,9 +4,15 @@ import sys
 
 from ....common.private_files import replace_private_file
 from ....errors import Unavailable, printable
-from ....host import State
+from ....host import CheckState
 from ....node.doctor._machine import check_firewall
-from ....node.firewalls._openings import SERVER_NEEDS, SERVER_UNIT, Needs, Openings, describe_blockages
+from ....node.firewalls._openings import (
+    SERVER_NEEDS,
+    SERVER_UNIT,
+    FirewallOpenings,
+    RequiredTraffic,
+    describe_blockages,
+)
 from ..._session import Session
 from .._systemd import quote_value, systemctl
 from ..farmer._node_firewall import ask_to_open, read_blockages
@@ -33,7 +39,7 @@ def open_server_ports(session: Session, *, choice: bool | None, yes: bool) -> st
         systemctl("enable", SERVER_UNIT.name)
         systemctl("restart", SERVER_UNIT.name)
     found = read_blockages(session, needs)
-    if not found and (check := check_firewall(needs)).state is State.warning:
+    if not found and (check := check_firewall(needs)).state is CheckState.warning:
         session.note(f"Warning: {check.sentence}; {check.next}")
     blockages = [blockage for blockage in found if blockage.label != _RENEWAL_PORT]
     if not blockages:
@@ -48,6 +54,6 @@ def _remove_service() -> None:
     systemctl("disable", SERVER_UNIT.name)
     SERVER_UNIT.unlink()
     try:
-        Openings().sync(Needs(has_containers=False))
+        FirewallOpenings().sync(RequiredTraffic(has_containers=False))
     except RuntimeError as error:
         raise Unavailable(f"the firewall keeps its rules until a reboot: {printable(str(error))}") from error

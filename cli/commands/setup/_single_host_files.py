@@ -72,8 +72,8 @@ WantedBy=multi-user.target
 """
 
 
-class Choices(msgspec.Struct, forbid_unknown_fields=True):
-    """What `SINGLE_HOST` remembers for the next setup."""
+class SingleHostChoices(msgspec.Struct, forbid_unknown_fields=True):
+    """The options of a single host that ``setup`` remembers for its next run."""
 
     version: str = ""  # of the package, at the last setup
     node: dict[str, Any] = {}  # the options of the node that were given, by their names in `NodeOptions`
@@ -182,11 +182,11 @@ def read_node_options() -> NodeOptions:
     return NodeOptions(**_read_choices().node)
 
 
-def _read_choices() -> Choices:
+def _read_choices() -> SingleHostChoices:
     if not SINGLE_HOST.exists():
-        return Choices()
+        return SingleHostChoices()
     try:
-        choices = msgspec.toml.decode(SINGLE_HOST.read_bytes(), type=Choices)
+        choices = msgspec.toml.decode(SINGLE_HOST.read_bytes(), type=SingleHostChoices)
     except ValueError as error:
         raise InputError(f"{SINGLE_HOST} is damaged: {error}; correct it, or remove it and give all options") from error
     known = {field.name for field in fields(NodeOptions)}  # a later version may have written more

@@ -8,14 +8,14 @@ from typing import NamedTuple
 from ....errors import InputError
 from .._folder import Folder, Kind, joined
 from .._project import Service
-from .._tree import Part
+from .._tree import SourceValue
 
 
-class Bind(NamedTuple):
-    """One entry of ``volumes``."""
+class BindMount(NamedTuple):
+    """One entry of a service's ``volumes`` in a Compose file."""
 
     service: Service
-    part: Part
+    part: SourceValue
     target: str
     name: str | None  # of its source in the project's folder; None if that is outside
     written: str  # the usual spelling of its source

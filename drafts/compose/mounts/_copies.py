@@ -15,10 +15,10 @@ from ....schema import near_miss
 from ...inputs._options import whole_number
 from .. import _keys as keys
 from .._folder import LocalFile, joined
-from .._project import Reading, Service
-from .._reader import Reader
-from .._tree import Part
-from ._bind import Bind
+from .._project import LocalDependency, Service
+from .._reader import ComposeReader
+from .._tree import SourceValue
+from ._bind import BindMount
 from ._shares import advise_sharing
 
 _OCTAL = re.compile(r"0o?[0-7]{1,4}|1?[4-7][04-7]{2}|[67][0-7]{2}")  # other numbers are what YAML makes of these
@@ -32,14 +32,14 @@ class CannotCopy(Exception):
     """A mounted file or folder is too large to be sealed, or is not readable."""
 
 
-class Copies:
-    """Adds files to services, which share one limit for their size."""
+class FileCopier:
+    """Copies small local files into the services of a project, which share one limit for their size."""
 
-    def __init__(self, reader: Reader) -> None:
+    def __init__(self, reader: ComposeReader) -> None:
         self._reader = reader
         self._remaining_bytes = MAX_FILES_BYTES
 
-    def add_mounted(self, bind: Bind) -> list[str]:
+    def add_mounted(self, bind: BindMount) -> list[str]:
         """Copy a file or a folder of the project, and return its paths; none if it is empty or missing."""
         try:
             files = dict(self._list_files(bind))
@@ -49,7 +49,7 @@ class Copies:
             raise CannotCopy(Message(error.cause, error.suggestion)) from error
         return list(files)
 
-    def _list_files(self, bind: Bind) -> dict[str, LocalFile]:
+    def _list_files(self, bind: BindMount) -> dict[str, LocalFile]:
         if self._reader.folder.kind(bind.name or "") == "folder":
             self._reader.spend(bind.part, 8192)
         try:
@@ -58,7 +58,7 @@ class Copies:
             advice = "; ".join(filter(None, [error.suggestion, "for a folder of data, use a named volume"]))
             raise InputError(Message(error.cause, advice)) from error
 
-    def choose_modes(self, bind: Bind, files: dict[str, LocalFile]) -> None:
+    def choose_modes(self, bind: BindMount, files: dict[str, LocalFile]) -> None:
         """Let the ``files`` of a mount that 0.22 has sent keep their modes, as a program may depend on that."""
         service = bind.service
         for target in sorted(service.default_modes):
@@ -75,7 +75,7 @@ class Copies:
                 )
         service.private_files.update(joined(bind.target, path) for path, file in files.items() if is_private(file.mode))
 
-    def is_database(self, bind: Bind) -> bool:
+    def is_database(self, bind: BindMount) -> bool:
         """Return whether the source of a mount is a database file."""
         return is_database(bind.written, self.read_head(bind.name or "", DATABASE_HEAD))
 
@@ -86,16 +86,16 @@ class Copies:
                 return self._reader.folder.read(name, size).content[:size]
         return b""
 
-    def add_missing(self, service: Service, part: Part, written: str, target: str) -> None:
+    def add_missing(self, service: Service, part: SourceValue, written: str, target: str) -> None:
         """Record a file that this computer lacks. That is an error, unless the service has it already."""
         advice = "put it there, or end it with / if it is a folder" if ".volumes[" in part.path else "put it there"
         if ".volumes[" in part.path and written.startswith("/"):
             advice = Message(t"{advice}{advise_sharing(self._reader, written, 'a file')}")
         refusal = part.problem(Message(f"the file {brief(written)} is not in the project's folder", advice))
-        self._reader.lacks(Reading(service.name, "files", target, written, unset=(written,)), refusal)
+        self._reader.lacks(LocalDependency(service.name, "files", target, written, unset=(written,)), refusal)
         service.copies[target] = written
 
-    def keep_missing(self, bind: Bind, paths: Collection[str], written: str, target: str) -> bool:
+    def keep_missing(self, bind: BindMount, paths: Collection[str], written: str, target: str) -> bool:
         """Send some files of the running service once more. Return False if only their sealed box has them."""
         service = bind.service
         contents = self._reader.deployed.contents.get(service.name, {})
@@ -138,7 +138,7 @@ class Copies:
             return len(reader.text(about.get("content")).encode())
         return 0
 
-    def add_config(self, service: Service, part: Part, key: str, name: str, target: str) -> None:
+    def add_config(self, service: Service, part: SourceValue, key: str, name: str, target: str) -> None:
         """Add the file of an entry of ``configs`` or ``secrets``."""
         declared = self._reader.top.get(key).fields()
         if name not in declared:
@@ -170,7 +170,7 @@ class Copies:
         elif mode and target in service.files:
             service.files[target] = File(service.files[target].content, read_mode(mode) & 0o777)
 
-    def _write(self, service: Service, about: Part, target: str) -> None:
+    def _write(self, service: Service, about: SourceValue, target: str) -> None:
         """Add a file with the ``content`` of a config, or with the variable that its ``environment`` names."""
         part = about.get("content")
         if part.content is None:
@@ -193,7 +193,7 @@ def can_be_mounted(path: str) -> bool:
     return path.isprintable() and not {":", ","} & {*path}
 
 
-def is_external(reader: Reader, part: Part) -> bool:
+def is_external(reader: ComposeReader, part: SourceValue) -> bool:
     """Return whether a volume, a config or a secret is declared as ``external``."""
     external = part.get("external")
     return isinstance(external.content, dict) or reader.truth(external)

@@ -12,27 +12,30 @@ from ....rules.hosting._data_layout import LOG_SUFFIXES, names_folder
 from ....rules.reservation._files import is_private
 from .._image_keys import copies_built_code, is_built_in
 from .._project import FILE_VOLUME_SIZE
-from .._reader import Reader
-from ._bind import Bind
-from ._copies import CannotCopy, Copies
+from .._reader import ComposeReader
+from ._bind import BindMount
+from ._copies import CannotCopy, FileCopier
 from ._names import is_only_read
-from ._uploads import Uploads
+from ._uploads import UploadPlanner
 from ._volumes import Volumes
 
 _LOG_HEAD = 8  # bytes; they are zeros in a journal that SQLite only keeps for later
 
 
 class FilledVolumes:
-    """Adds these volumes, with their files. `look_at` comes first, for each mount that is not shared."""
+    """Makes volumes of the mounted folders, with the project's files in them.
 
-    def __init__(self, reader: Reader, volumes: Volumes, copies: Copies, uploads: Uploads) -> None:
+    Adds these volumes, with their files. `look_at` comes first, for each mount that is not shared.
+    """
+
+    def __init__(self, reader: ComposeReader, volumes: Volumes, copies: FileCopier, uploads: UploadPlanner) -> None:
         self._reader = reader
         self._volumes = volumes
         self._copies = copies
         self._uploads = uploads
         self._sources: set[str] = set()  # as they are written
 
-    def can_upload(self, bind: Bind) -> bool:
+    def can_upload(self, bind: BindMount) -> bool:
         """Return whether a mount may get such a volume for its size. The volume of a data file never gets files."""
         present = self._find_volume(bind)
         if self._reader.deployed.find_upload(bind.service.name, bind.target, present):
@@ -41,7 +44,7 @@ class FilledVolumes:
             return False
         return bool(present) or not self._is_code(bind)
 
-    def look_at(self, bind: Bind) -> None:
+    def look_at(self, bind: BindMount) -> None:
         """Record whether a mount gives its source such a volume. All other mounts of that source then get it, too."""
         present = self._find_volume(bind)
         may_begin = bind.find_kind(self._reader.folder) == "folder" if present else not bind.is_read_only
@@ -49,12 +52,12 @@ class FilledVolumes:
         if begins or present in self._reader.deployed.filled_volumes or self._uploads.has(bind):
             self._sources.add(bind.written)
 
-    def has(self, bind: Bind) -> bool:
+    def has(self, bind: BindMount) -> bool:
         """Return whether a mount gets such a volume. A copy of a folder inside one would miss what is written there."""
         is_inside = any(bind.written.startswith(f"{folder}/") for folder in self._sources - {"."})
         return bind.written in self._sources or (is_inside and not self._find_volume(bind) and self._brings_files(bind))
 
-    def add(self, bind: Bind, *, is_file: bool) -> None:
+    def add(self, bind: BindMount, *, is_file: bool) -> None:
         """Mount the volume, and add the project's files for it."""
         service = bind.service
         present = self._find_volume(bind)
@@ -72,7 +75,7 @@ class FilledVolumes:
         volume.gets_files = True
         volume.has_been_copy = volume.has_been_copy or (not present and bool(bind.sent))
 
-    def _brings_files(self, bind: Bind) -> bool:
+    def _brings_files(self, bind: BindMount) -> bool:
         """Return whether a source is a folder with files, or a file of data. A file that runs as a copy stays one."""
         kind = bind.find_kind(self._reader.folder)
         if kind == "file":
@@ -82,11 +85,11 @@ class FilledVolumes:
         has_files = kind == "folder" and self._has_files(bind)
         return (has_files or (bool(bind.sent) and bind.target not in bind.sent)) and not self._is_code(bind)
 
-    def _is_code(self, bind: Bind) -> bool:
+    def _is_code(self, bind: BindMount) -> bool:
         arguments = (self._reader, bind.service, bind.written, bind.target)
         return is_built_in(*arguments) or copies_built_code(*arguments)
 
-    def _add_files(self, bind: Bind) -> None:
+    def _add_files(self, bind: BindMount) -> None:
         """Add the files of a folder. A computer that lacks the folder leaves them as they are."""
         service = bind.service
         if bind.name and self._reader.folder.kind(bind.name) != "missing":
@@ -102,7 +105,7 @@ class FilledVolumes:
             sent = self._reader.deployed.filled.get(service.name, {}).get(bind.target, ())
             service.empty_folders.update(filter(names_folder, sent))
 
-    def _check_database(self, bind: Bind, volume: str) -> None:
+    def _check_database(self, bind: BindMount, volume: str) -> None:
         """Refuse a new database without its log. It only fills a new ``volume``."""
         if volume:
             self._reader.note(
@@ -112,7 +115,7 @@ class FilledVolumes:
             advice = "end its program, or empty that log: sqlite3 FILE 'pragma wal_checkpoint(truncate)'"
             raise InputError(f"{brief(bind.written)} would lack the rows in its log; {advice}")
 
-    def _add_single_file(self, bind: Bind, *, is_new: bool) -> None:
+    def _add_single_file(self, bind: BindMount, *, is_new: bool) -> None:
         """Add a sealed file. It only fills a new volume, so later it may be missing here, or be too large."""
         if is_new:
             self._copies.add_mounted(bind)
@@ -121,23 +124,23 @@ class FilledVolumes:
                 if self._reader.folder.describe(bind.name or "").size <= MAX_FILES_BYTES:
                     self._copies.add_mounted(bind)
 
-    def _has_sent_elsewhere(self, bind: Bind) -> bool:
+    def _has_sent_elsewhere(self, bind: BindMount) -> bool:
         """Return whether the running service brings files to the volume of a mount at another mount point."""
         deployed = self._reader.deployed
         mounts = deployed.mounts.get(bind.service.name, {})
         filled = deployed.filled.get(bind.service.name, {})
         return any(paths and mounts[at] == self._find_volume(bind) for at, paths in filled.items())
 
-    def _find_volume(self, bind: Bind) -> str:
+    def _find_volume(self, bind: BindMount) -> str:
         return self._volumes.find_present(bind.service, bind.target, bind.written)
 
-    def _has_files(self, bind: Bind) -> bool:
+    def _has_files(self, bind: BindMount) -> bool:
         with suppress(InputError):
             return bool(self._reader.folder.list_below(bind.name or "").files)
         return True
 
 
-def is_private_and_empty(reader: Reader, bind: Bind) -> bool:
+def is_private_and_empty(reader: ComposeReader, bind: BindMount) -> bool:
     """Return whether a source is a file such as ``acme.json``, which is sent for its mode."""
     if bind.find_kind(reader.folder) != "file" or is_only_read(bind.written):
         return False

@@ -15,17 +15,22 @@ from ....rules import find_mountpoint
 from ....rules.hosting._data_layout import is_within
 from .._folder import joined
 from .._git import list_ignored, select_ignored
-from .._reader import Reader
-from ._bind import Bind
+from .._reader import ComposeReader
+from ._bind import BindMount
 from ._volumes import Volumes
 
 _MAX_NAMED = 4
 
 
 class IgnoredFiles:
-    """Decides on these files for some ``binds``. ``skipped`` has the names under ``skip_mounts``."""
+    """Decides which of the mounted files that git ignores are sent.
 
-    def __init__(self, reader: Reader, volumes: Volumes, binds: Sequence[Bind], skipped: Collection[str]) -> None:
+    Decides on these files for some ``binds``. ``skipped`` has the names under ``skip_mounts``.
+    """
+
+    def __init__(
+        self, reader: ComposeReader, volumes: Volumes, binds: Sequence[BindMount], skipped: Collection[str]
+    ) -> None:
         self._reader = reader
         self._folder = reader.folder
         self._volumes = volumes
@@ -35,7 +40,7 @@ class IgnoredFiles:
         for bind in self._binds:
             bind.service.overwrites.update(self._list_overwritten(bind))
 
-    def _list_given_up(self, bind: Bind) -> Iterator[str]:
+    def _list_given_up(self, bind: BindMount) -> Iterator[str]:
         """Yield the names in the project that ``--delete-data SERVICE:PATH`` means in a mount."""
         for text in self._reader.deployed.given_up:
             label, _, path = text.strip().partition(":")
@@ -45,7 +50,7 @@ class IgnoredFiles:
             if is_own and is_within(path, bind.target) and not is_code:
                 yield bind.find_name(path)
 
-    def _list_overwritten(self, bind: Bind) -> Iterator[str]:
+    def _list_overwritten(self, bind: BindMount) -> Iterator[str]:
         """Yield those paths for a mount. They count for all services, as any of them may start first."""
         source = bind.name or ""
         for name in self._given_up:
@@ -67,7 +72,7 @@ class IgnoredFiles:
             self._announce(list_ignored(self._folder, bind.name or "") or ())
         return used
 
-    def _screen(self, bind: Bind, inner: Collection[str]) -> set[str]:
+    def _screen(self, bind: BindMount, inner: Collection[str]) -> set[str]:
         """Do so for a folder that has a volume. The ``inner`` sources have their own."""
         name = bind.name or ""
         volume = self._find_volume(bind)
@@ -95,7 +100,7 @@ class IgnoredFiles:
             self._announce(new)
         return skipped
 
-    def _check_further(self, bind: Bind, new: Sequence[str]) -> None:
+    def _check_further(self, bind: BindMount, new: Sequence[str]) -> None:
         """Object to more ignored files for a folder that has got some, if the app has data there."""
         files = self._reader.deployed.survey(self._find_volume(bind))
         if files and files.has_data and self._is_writable(bind):
@@ -104,7 +109,7 @@ class IgnoredFiles:
             message = f"{fact}; to send it, give {self._write_flags(bind, new)}; {skip}"
             self._reader.project.objections.append(bind.part.problem(printable(message)))
 
-    def _explain_staying(self, bind: Bind, *, has_git: bool, has_got_files: bool) -> str:
+    def _explain_staying(self, bind: BindMount, *, has_git: bool, has_got_files: bool) -> str:
         """Return why a running app does not get its first ignored files in a folder; empty if it does."""
         volume = self._find_volume(bind)
         files = self._reader.deployed.survey(volume)
@@ -118,7 +123,7 @@ class IgnoredFiles:
             return reason
         return "" if files else "its node does not tell whether the app has files there"
 
-    def _is_writable(self, bind: Bind) -> bool:
+    def _is_writable(self, bind: BindMount) -> bool:
         """Return whether any service can write to the source of a mount."""
         return any(not other.is_read_only and _lies_in(bind.name or "", other.name or "") for other in self._binds)
 
@@ -126,7 +131,7 @@ class IgnoredFiles:
         """Record the ignored files that a folder gets for the first time."""
         self._reader.project.ignored_files += self._find_unsent(sorted(ignored), (), ())
 
-    def _write_flags(self, bind: Bind, names: Sequence[str]) -> str:
+    def _write_flags(self, bind: BindMount, names: Sequence[str]) -> str:
         """Return the options by which the customer lets this computer decide on some names in a mount."""
         paths = [joined(bind.target, posixpath.relpath(name, bind.name or "")) for name in names[: _MAX_NAMED + 1]]
         labels = [f"{bind.service.name}:{path}" for path in (paths if len(paths) <= _MAX_NAMED else [bind.target])]
@@ -148,10 +153,10 @@ class IgnoredFiles:
             return True
         return False
 
-    def _find_volume(self, bind: Bind) -> str:
+    def _find_volume(self, bind: BindMount) -> str:
         return self._volumes.find_present(bind.service, bind.target, bind.written)
 
-    def _list_sent(self, bind: Bind) -> set[str]:
+    def _list_sent(self, bind: BindMount) -> set[str]:
         """Return the names of the files that the volume of a folder has got."""
         deployed = self._reader.deployed
         volume = self._find_volume(bind)
@@ -163,7 +168,7 @@ class IgnoredFiles:
         paths = [path for path in deployed.filled.get(service, {}).get(target, ()) if not path.endswith("/")]
         return {start + path.removeprefix(f"{target}/") for path in paths}
 
-    def select_kept(self, bind: Bind, names: Collection[str]) -> list[str]:
+    def select_kept(self, bind: BindMount, names: Collection[str]) -> list[str]:
         """Return those of some sent files that stay, although this computer lacks them, and note them.
 
         Git ignores them, but not the folder around them that is here. So no clone has them.

@@ -15,19 +15,19 @@ from ....schema import near_miss
 from .. import _keys as keys
 from .._image_keys import advise_on_code, is_built_code, is_built_in, require_code_in_image
 from .._project import Service
-from .._reader import Reader
-from .._tree import Part
-from ._bind import Bind
-from ._copies import CannotCopy, Copies, is_external
+from .._reader import ComposeReader
+from .._tree import SourceValue
+from ._bind import BindMount
+from ._copies import CannotCopy, FileCopier, is_external
 from ._empty_folders import EmptyFolders
 from ._filled import FilledVolumes, is_private_and_empty
 from ._ignored_files import IgnoredFiles
 from ._names import CLOCK_PATH, SYSTEM_PATH, is_data, is_file_name, is_only_read, may_be_folder
 from ._private_files import report_private_files
 from ._resolv_conf import read_dns
-from ._shares import Shares, advise_sharing
+from ._shares import HostFolderMounts, advise_sharing
 from ._syntax import WINDOWS_PATH, check_modes, read_long, read_short, read_tmpfs_options
-from ._uploads import Demand, Uploads
+from ._uploads import MountSize, UploadPlanner
 from ._volumes import Volumes
 
 _DEPENDENCIES = ("node_modules", ".venv", "venv", "vendor", ".next", ".nuxt", "__pycache__")
@@ -35,7 +35,9 @@ _DEPENDENCIES = ("node_modules", ".venv", "venv", "vendor", ".next", ".nuxt", "_
 
 
 class _Mount(NamedTuple):
-    part: Part
+    """A mount of a service that is still to be added."""
+
+    part: SourceValue
     add: Callable[[str], None]  # adds it to the service, at its path in the container
     is_read_only: bool = False
     source: str = ""  # the folder or the volume, as it is written
@@ -46,13 +48,13 @@ class _Mount(NamedTuple):
 class Mounts:
     """Reads the mounts of all services, which share volumes and the size limit for files. Their aliases come first."""
 
-    def __init__(self, reader: Reader, extension: Part, shares: Sequence[str]) -> None:
+    def __init__(self, reader: ComposeReader, extension: SourceValue, shares: Sequence[str]) -> None:
         self._reader = reader
         self._text = reader.text
-        self._copies = Copies(reader)
+        self._copies = FileCopier(reader)
         self._volumes = Volumes(reader)
-        self._shares = Shares(reader, extension.get("share"), shares)
-        self._skipped: dict[str, Part] = {}  # the entries of ``skip_mounts``
+        self._shares = HostFolderMounts(reader, extension.get("share"), shares)
+        self._skipped: dict[str, SourceValue] = {}  # the entries of ``skip_mounts``
         self._sources: set[str] = set()
         self._bound_volumes: set[str] = set()  # the named ones that stand for a folder
         skipped = extension.get("skip_mounts")
@@ -63,23 +65,23 @@ class Mounts:
         self._data_folders: set[str] = set()  # those of the project that move in
         self._data_files: set[str] = set()
         self._empty_folders = EmptyFolders(reader)
-        binds = list[Bind]()
+        binds = list[BindMount]()
         for service in reader.project.services.values():
             service.default_modes.update(reader.deployed.default_modes.get(service.name, ()))
             for target, mount in self._mounts[service.name].items():
                 if mount.source and not mount.is_volume and self._look_ahead(service, target, mount):
                     binds.append(self._describe_bind(service, target))
         self._ignored = IgnoredFiles(reader, self._volumes, binds, self._skipped.keys())
-        self._uploads = Uploads(reader, self._copies, self._ignored)
+        self._uploads = UploadPlanner(reader, self._copies, self._ignored)
         self._filled = FilledVolumes(reader, self._volumes, self._copies, self._uploads)
         self._choose_ways(binds)
 
-    def _choose_ways(self, binds: Sequence[Bind]) -> None:
+    def _choose_ways(self, binds: Sequence[BindMount]) -> None:
         """Decide which files are sent, which of them are uploaded, and which go into volumes."""
         if not self._is_moving_in:
             self._sources.update(self._ignored.screen())
         sealed = [
-            Demand(name, [target], mount.size)
+            MountSize(name, [target], mount.size)
             for name, mounts in self._mounts.items()
             for target, mount in mounts.items()
             if mount.size is not None
@@ -118,10 +120,10 @@ class Mounts:
             return _normalize(mount.source) not in self._skipped
         return False
 
-    def _describe_bind(self, service: Service, target: str) -> Bind:
+    def _describe_bind(self, service: Service, target: str) -> BindMount:
         mount = self._mounts[service.name][target]
         sent = self._list_sent(service, target)
-        return Bind(service, mount.part, target, *self._locate(mount.source), sent, mount.is_read_only)
+        return BindMount(service, mount.part, target, *self._locate(mount.source), sent, mount.is_read_only)
 
     def _is_data_file(self, service: Service, target: str, mount: _Mount) -> bool:
         """Return whether a mounted file gets a volume. Only Docker can fill that, so otherwise it has to be new."""
@@ -255,14 +257,14 @@ class Mounts:
                             raise part.error(f"nodes cannot mount at {brief(path)}, for its colon or comma")
                         yield path, mount
 
-    def _entry(self, service: Service, key: str, part: Part) -> tuple[str, _Mount]:
+    def _entry(self, service: Service, key: str, part: SourceValue) -> tuple[str, _Mount]:
         """Return where an entry of a list of mounts goes, and how to add it."""
         is_long = isinstance(part.content, dict)
         if key == "tmpfs":
             target, _, options = self._text(part).partition(":")
             return target, _Mount(part, partial(self._tmpfs, service, options.split(",")))
         if key != "volumes":
-            self._reader.table(part if is_long else Part(None), keys.CONFIG_USE)
+            self._reader.table(part if is_long else SourceValue(None), keys.CONFIG_USE)
             name = self._text(part.get("source") if is_long else part)
             folder = "/run/secrets" if key == "secrets" else "/"
             target = posixpath.join(folder, self._text(part.get("target")) or name)
@@ -286,7 +288,7 @@ class Mounts:
             return target, _Mount(part, partial(self._bind, service, part, source), is_read_only, source)
         return target, _Mount(part, partial(self._volume, service, part, source), is_read_only, source, is_volume=True)
 
-    def _refuse_nocopy(self, service: Service, part: Part, target: str) -> None:
+    def _refuse_nocopy(self, service: Service, part: SourceValue, target: str) -> None:
         """Refuse a new mount that is to stay without the image's files."""
         if isinstance(part.content, dict):
             is_asked = self._reader.truth(part.get("volume").get("nocopy"))
@@ -312,7 +314,7 @@ class Mounts:
         listed = ",".join(filter(None, map(str.strip, options)))
         service.settings.setdefault("tmpfs", []).append(f"{target}:{listed}" if listed else target)
 
-    def _volume(self, service: Service, part: Part, name: str, target: str) -> None:
+    def _volume(self, service: Service, part: SourceValue, name: str, target: str) -> None:
         if not name:
             return self._volumes.add(service, part, f"{service.name}:{target}", target)
         declared = self._reader.top.get("volumes").fields()
@@ -338,7 +340,7 @@ class Mounts:
             return None, posixpath.normpath(source).replace("//", "/")
         return name, name if name == "." else f"./{name}"
 
-    def _bind(self, service: Service, part: Part, source: str, target: str) -> None:
+    def _bind(self, service: Service, part: SourceValue, source: str, target: str) -> None:
         _, written = self._locate(source)
         if CLOCK_PATH.fullmatch(written):
             self._reader.ignore(part, "containers have UTC; set the variable TZ for another zone")
@@ -350,7 +352,7 @@ class Mounts:
         else:
             self._add_local(self._describe_bind(service, target), source)
 
-    def _add_local(self, bind: Bind, source: str) -> None:
+    def _add_local(self, bind: BindMount, source: str) -> None:
         """Add the mount of a file or a folder that is not shared."""
         service, part, target, name, written, sent, _ = bind
         mounts = self._mounts[service.name]
@@ -383,7 +385,7 @@ class Mounts:
             self._note_empty(part, note)
             self._empty_folders.note_missing(bind, mounts)
 
-    def _keep_ignored(self, bind: Bind) -> list[str]:
+    def _keep_ignored(self, bind: BindMount) -> list[str]:
         """Send the files once more that git has not brought to this computer, and return their names."""
         if bind.find_kind(self._reader.folder) != "folder":
             return []
@@ -393,7 +395,7 @@ class Mounts:
             self._copies.keep_missing(bind, [gone[name]], f"./{name}", gone[name])
         return names
 
-    def _note_copy(self, service: Service, part: Part, name: str, target: str, *, is_folder: bool) -> None:
+    def _note_copy(self, service: Service, part: SourceValue, name: str, target: str, *, is_folder: bool) -> None:
         """Note a copy that may get data. Such a folder is code, and later revisions guard what is written there."""
         if self._mounts[service.name][target].is_read_only:
             return
@@ -403,7 +405,7 @@ class Mounts:
             note = f"{brief(service.copies[target])} is copied, and is not a volume: for data, use a named volume"
             self._reader.note(part, note + self._advise_on_data(name))
 
-    def _note_volume(self, service: Service, part: Part, source: str, target: str) -> None:
+    def _note_volume(self, service: Service, part: SourceValue, source: str, target: str) -> None:
         """Note a volume that gets no files, unless it runs already. A single file does not get an edit."""
         name, written = self._locate(source)
         volume = service.volumes[target]
@@ -426,7 +428,7 @@ class Mounts:
         advice = "; up --from-docker makes it one, with its files" if is_new else ""
         return f"{advice}; cp fills a named volume that has no :ro" if is_read_only else advice
 
-    def _note_empty(self, part: Part, note: str) -> None:
+    def _note_empty(self, part: SourceValue, note: str) -> None:
         if not self._is_moving_in:
             self._reader.note(part, note)
 

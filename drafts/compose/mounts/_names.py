@@ -13,7 +13,7 @@ from ....errors import InputError
 from ....rules import MAX_NAME, File, name_problem
 from ....rules.hosting._data_layout import has_database_name
 from .._folder import Folder
-from .._reader import Reader
+from .._reader import ComposeReader
 
 SYSTEM_PATH = re.compile(
     r"/(?:etc|home|root|var|var/lib|tmp)?|~|.*\.sock|/etc/(?:passwd|group|shadow|hosts|machine-id|os-release)"
@@ -29,7 +29,7 @@ _ONLY_READ = re.compile(
 )
 
 
-def find_place(reader: Reader, written: str) -> str:
+def find_place(reader: ComposeReader, written: str) -> str:
     """Return where a source is on this computer."""
     home = reader.variable("HOME")
     if home and written.startswith("~/"):

@@ -4,11 +4,11 @@ from collections.abc import Collection
 
 from ....common.words import brief
 from .._folder import joined
-from .._reader import Reader
-from ._bind import Bind
+from .._reader import ComposeReader
+from ._bind import BindMount
 
 
-def report_private_files(reader: Reader, bind: Bind, decided: Collection[str]) -> list[str]:
+def report_private_files(reader: ComposeReader, bind: BindMount, decided: Collection[str]) -> list[str]:
     """Return their names, and note those that are not ``decided`` yet.
 
     A running service that has one may read it, so that is an objection.

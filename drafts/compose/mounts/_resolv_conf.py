@@ -9,12 +9,12 @@ from ....rules import File
 from ....rules.hosting._data_layout import find_mountpoint
 from ...placement._network import LOCAL_RANGES
 from .._project import DOCKERS_RESOLVER, RESOLV_CONF, Service
-from .._reader import Reader
+from .._reader import ComposeReader
 
 _DEFAULT = [f"nameserver {CONTAINER_RESOLVER}"]
 
 
-def read_dns(reader: Reader, service: Service, mountpoints: Iterable[str]) -> None:
+def read_dns(reader: ComposeReader, service: Service, mountpoints: Iterable[str]) -> None:
     """Give a service the file, unless it would be the node's own. As under Docker, a mounted one wins."""
     addresses = _read_words(reader, service, "dns")
     closed = [address for address in addresses if not _is_in_reach(address)]
@@ -32,7 +32,7 @@ def read_dns(reader: Reader, service: Service, mountpoints: Iterable[str]) -> No
         service.files[RESOLV_CONF] = File("".join(f"{line}\n" for line in lines).encode())
 
 
-def _read_words(reader: Reader, service: Service, key: str) -> list[str]:
+def _read_words(reader: ComposeReader, service: Service, key: str) -> list[str]:
     """Return the values of a key. A dot stands for no search domain."""
     words = list[str]()
     part = service.part.get(key)

@@ -10,22 +10,22 @@ from ....rules.validation._folders import describe_danger
 from ...inputs._share_syntax import is_shared, read_share
 from .._keys import SHARE_KEY
 from .._project import Service
-from .._reader import Reader
-from .._tree import Part
+from .._reader import ComposeReader
+from .._tree import SourceValue
 from ._names import find_place
 
 _START = re.compile(r"\A(?:\.\.?/|~/)+")  # the part of a path that differs between computers
 
 
-class Shares:
+class HostFolderMounts:
     """The shared folders of a project: those of the flags, or else of its key ``share``, or else the deployed ones."""
 
-    def __init__(self, reader: Reader, key: Part, flags: Sequence[str]) -> None:
+    def __init__(self, reader: ComposeReader, key: SourceValue, flags: Sequence[str]) -> None:
         self._reader = reader
-        self._listed: dict[str, Part] = {}
+        self._listed: dict[str, SourceValue] = {}
         self._folders: dict[tuple[str, str], str] = {}  # by service and mount point
         if flags:
-            self._read([Part(text.replace("$", "$$"), "--share") for text in flags])
+            self._read([SourceValue(text.replace("$", "$$"), "--share") for text in flags])
         else:
             with reader.at(key):
                 self._read(key.items())
@@ -35,7 +35,7 @@ class Shares:
             mounted = [folder for folders in reader.deployed.folders.values() for folder in folders.values()]
             self._shares = (*reader.deployed.share, *mounted)
 
-    def _read(self, parts: Sequence[Part]) -> None:
+    def _read(self, parts: Sequence[SourceValue]) -> None:
         for part in parts:
             with self._reader.at(part):
                 if share := read_share(self._reader.text(part), is_alone=len(parts) == 1):
@@ -64,7 +64,7 @@ class Shares:
         """Return whether `look_at` has found a mount to be shared."""
         return (service.name, target) in self._folders
 
-    def add(self, service: Service, part: Part, target: str) -> None:
+    def add(self, service: Service, part: SourceValue, target: str) -> None:
         """Add such a mount to its service."""
         folder = self._folders[service.name, target]
         service.settings.setdefault("folders", {})[target] = folder
@@ -77,7 +77,7 @@ class Shares:
                 self._reader.note(part, f"{brief(share)} is ignored: no service mounts it, or anything in it")
 
 
-def advise_sharing(reader: Reader, written: str, what: str) -> str:
+def advise_sharing(reader: ComposeReader, written: str, what: str) -> str:
     """Return the advice to share a source, as the end of a message; empty if no node would share it."""
     place = find_place(reader, written)
     if place.startswith("/") and describe_danger(place):

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from ....common.amounts import bytes_in
 from ....common.words import brief
 from .. import _keys as keys
-from .._reader import Reader
-from .._tree import Part
+from .._reader import ComposeReader
+from .._tree import SourceValue
 from ._copies import read_mode
 
 _SHORT = re.compile(r"(?:((?:[A-Za-z]:(?=[\\/].*:/))?[^:]*):)?([^:]*)(?::([\w, ]*))?", re.DOTALL)
@@ -15,7 +15,7 @@ WINDOWS_PATH = re.compile(r"[A-Za-z]:[\\/]|\.{1,2}\\")
 _MODE = re.compile("|ro|rw|z|Z|nocopy|cached|delegated|consistent|r?(?:shared|slave|private)")
 
 
-def read_short(reader: Reader, part: Part) -> tuple[str, str, str, bool]:
+def read_short(reader: ComposeReader, part: SourceValue) -> tuple[str, str, str, bool]:
     """Split a mount in the short syntax. Interpolate first, since defaults contain colons, too."""
     found = _SHORT.fullmatch(reader.text(part))
     if not found:
@@ -32,12 +32,12 @@ def read_short(reader: Reader, part: Part) -> tuple[str, str, str, bool]:
     return "bind" if is_folder else "volume", source or "", target, "ro" in flags
 
 
-def _note_propagation(reader: Reader, part: Part, flags: Sequence[str]) -> None:
+def _note_propagation(reader: ComposeReader, part: SourceValue, flags: Sequence[str]) -> None:
     if {"slave", "rslave", "shared", "rshared"}.intersection(flags):
         reader.note(part, "has no propagation: if you mount a disk there later, restart the service")
 
 
-def read_long(reader: Reader, part: Part) -> tuple[str, str, str, bool]:
+def read_long(reader: ComposeReader, part: SourceValue) -> tuple[str, str, str, bool]:
     """Return the type, the source and the target of a mount in the long syntax, and whether it is read-only."""
     fields = part.fields()
     if len(fields) == 1 and not fields.keys() & {*keys.MOUNT.taken}:
@@ -53,7 +53,7 @@ def read_long(reader: Reader, part: Part) -> tuple[str, str, str, bool]:
     return kind, source, target, reader.truth(part.get("read_only"))
 
 
-def read_tmpfs_options(reader: Reader, part: Part) -> list[str]:
+def read_tmpfs_options(reader: ComposeReader, part: SourceValue) -> list[str]:
     reader.table(part, keys.MOUNT_TMPFS)
     size = reader.text(part.get("size"))
     mode = reader.text(part.get("mode"))
@@ -61,7 +61,7 @@ def read_tmpfs_options(reader: Reader, part: Part) -> list[str]:
     return [f"size={amount}" if amount else "", f"mode={read_mode(mode):03o}" if mode else ""]
 
 
-def check_modes(reader: Reader, part: Part) -> None:
+def check_modes(reader: ComposeReader, part: SourceValue) -> None:
     """Refuse a share with a mode that Compose does not have. A misspelled ``ro`` would leave it writable."""
     found = None if isinstance(part.content, dict) else _SHORT.fullmatch(reader.text(part))
     if found and found[3]:

@@ -14,10 +14,10 @@ from ....rules import MAX_FILES_BYTES, File, find_mountpoint
 from ....rules.hosting._data_layout import SINGLE_FILE
 from ....rules.reservation._files import BLOCK_SIZE, MAX_PROJECT_BYTES, MAX_PROJECT_FILES, FileVersion
 from .._folder import LocalFile, joined
-from .._project import Upload
-from .._reader import Reader
-from ._bind import Bind
-from ._copies import MAX_FILES, Copies, can_be_mounted
+from .._project import FolderUpload
+from .._reader import ComposeReader
+from ._bind import BindMount
+from ._copies import MAX_FILES, FileCopier, can_be_mounted
 from ._ignored_files import IgnoredFiles
 from ._volumes import Volumes
 
@@ -26,7 +26,7 @@ _BYTES_PER_INODE = 16 * 1024  # as ext4 has them
 _WAYS_ON = "share a folder of your own server, or fill a named volume with cp"
 
 
-class Demand(NamedTuple):
+class MountSize(NamedTuple):
     """What a mount takes of the room for sealed files."""
 
     service: str
@@ -35,7 +35,7 @@ class Demand(NamedTuple):
     source: str = ""  # as it is written; empty if it cannot be uploaded
 
 
-def _find_excess(demands: Sequence[Demand]) -> str:
+def _find_excess(demands: Sequence[MountSize]) -> str:
     """Return the source whose upload helps most; empty if all fits, or if none helps."""
     movable = [demand for demand in demands if demand.source and demand.paths]
     if sum(demand.size for demand in demands) > MAX_FILES_BYTES:
@@ -47,17 +47,20 @@ def _find_excess(demands: Sequence[Demand]) -> str:
     return max(movable, key=lambda demand: len(demand.paths)).source if movable else ""
 
 
-class Uploads:
-    """Call `choose`, then `add` for each chosen mount, and `finish` once the services have all their volumes."""
+class UploadPlanner:
+    """Chooses the mounts whose files are too large for the signed text, and are uploaded.
 
-    def __init__(self, reader: Reader, copies: Copies, ignored: IgnoredFiles) -> None:
+    Call `choose`, then `add` for each chosen mount, and `finish` once the services have all their volumes.
+    """
+
+    def __init__(self, reader: ComposeReader, copies: FileCopier, ignored: IgnoredFiles) -> None:
         self._reader = reader
         self._copies = copies
         self._ignored = ignored
         self._sources = set[str]()  # as they are written
-        self._added = list[Bind]()
+        self._added = list[BindMount]()
 
-    def choose(self, binds: Sequence[Bind], volumes: Volumes, sealed: Sequence[Demand]) -> None:
+    def choose(self, binds: Sequence[BindMount], volumes: Volumes, sealed: Sequence[MountSize]) -> None:
         """Take the largest of some ``binds`` until the rest fits beside what is ``sealed``. Uploaded ones stay so."""
         demands = list(sealed)
         for bind in binds:
@@ -70,16 +73,16 @@ class Uploads:
                 if not all(map(can_be_mounted, islice(files, MAX_FILES))):
                     self._sources.add(bind.written)
                 demands.append(
-                    Demand(bind.service.name, paths, sum(file.size for file in files.values()), bind.written)
+                    MountSize(bind.service.name, paths, sum(file.size for file in files.values()), bind.written)
                 )
         while source := _find_excess([demand for demand in demands if demand.source not in self._sources]):
             self._sources.add(source)
 
-    def has(self, bind: Bind) -> bool:
+    def has(self, bind: BindMount) -> bool:
         """Return whether the files of a mount are uploaded."""
         return bind.written in self._sources
 
-    def add(self, bind: Bind) -> None:
+    def add(self, bind: BindMount) -> None:
         self._added.append(bind)
 
     def finish(self) -> None:
@@ -93,7 +96,7 @@ class Uploads:
                     limit = f"{MAX_PROJECT_BYTES // 2**30} GiB and {MAX_PROJECT_FILES:,} files"
                     raise InputError(f"with {brief(bind.written)}, the project has more than {limit}; {_WAYS_ON}")
 
-    def _list_mounts(self, bind: Bind) -> Iterator[Bind]:
+    def _list_mounts(self, bind: BindMount) -> Iterator[BindMount]:
         service = bind.service
         yield bind
         for target in sorted(service.inner_volumes & service.filled):
@@ -101,7 +104,7 @@ class Uploads:
                 written = joined(bind.written, posixpath.relpath(target, bind.target))
                 yield bind._replace(target=target, name=bind.name and bind.find_name(target), written=written)
 
-    def _add_upload(self, bind: Bind) -> list[LocalFile]:
+    def _add_upload(self, bind: BindMount) -> list[LocalFile]:
         """Add the upload for one volume, and return the files of this computer in it."""
         service = bind.service
         volume = self._reader.project.volumes[service.volumes[bind.target]]
@@ -127,7 +130,7 @@ class Uploads:
         if kind == "folder":
             files |= self._list_kept(bind, sent, local)
         folders = [path for path in listing.empty_folders if not f"{path}/".startswith(hidden)]
-        service.uploads[bind.target] = Upload(bind.written, files, folders, sent)
+        service.uploads[bind.target] = FolderUpload(bind.written, files, folders, sent)
         on_disk = max(sum(file.size + BLOCK_SIZE for file in local.values()), _BYTES_PER_INODE * len(local))
         volume.size = max(volume.size, ceil(_ROOM * on_disk / 2**30))
         volume.is_uploaded = True
@@ -135,7 +138,7 @@ class Uploads:
         return list(local.values())
 
     def _list_kept(
-        self, bind: Bind, sent: Mapping[str, FileVersion], local: Mapping[str, LocalFile]
+        self, bind: BindMount, sent: Mapping[str, FileVersion], local: Mapping[str, LocalFile]
     ) -> dict[str, File | FileVersion]:
         """Return the files that stay in an upload although this computer lacks them."""
         start = f"{bind.target}/"

@@ -9,15 +9,15 @@ import posixpath
 from ....common.words import brief
 from ....rules import find_mountpoint
 from .._project import FILE_VOLUME_SIZE, Service, Volume
-from .._reader import Reader
-from .._tree import Part
+from .._reader import ComposeReader
+from .._tree import SourceValue
 from ._names import find_place, is_named_inside, is_of_folder, is_respelled, volume_names
 
 
 class Volumes:
     """Adds the volumes of all services to their project. `keep` comes first, for each mounted folder."""
 
-    def __init__(self, reader: Reader) -> None:
+    def __init__(self, reader: ComposeReader) -> None:
         self._reader = reader
         services = reader.project.services.values()
         self._host_names = {
@@ -71,12 +71,14 @@ class Volumes:
         """Return whether a source has been mounted as a volume."""
         return written in self._sources
 
-    def add(self, service: Service, part: Part, written: str, target: str) -> None:
+    def add(self, service: Service, part: SourceValue, written: str, target: str) -> None:
         """Mount a named volume, or one without a name."""
         name, other_name = volume_names(written, self._host_names)
         self._mount(service, target, Volume(name, written, part, other_name))
 
-    def add_folder(self, service: Service, part: Part, written: str, target: str, *, is_file: bool = False) -> None:
+    def add_folder(
+        self, service: Service, part: SourceValue, written: str, target: str, *, is_file: bool = False
+    ) -> None:
         """Mount the volume of a folder or a file. All spellings of one get the same, which never changes its kind."""
         own = self.name_after(written)
         place = find_place(self._reader, written)

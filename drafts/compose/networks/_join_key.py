@@ -9,12 +9,12 @@ from ....errors import Hint, InputError, Message
 from ....rules import MAX_ALIAS, name_problem
 from ....schema import near_miss
 from .._project import Service
-from .._reader import Reader
-from .._tree import Part
+from .._reader import ComposeReader
+from .._tree import SourceValue
 
 DEFAULT_NETWORK = "default"
 
-_Members = Mapping[str, Part]
+_Members = Mapping[str, SourceValue]
 """The services of a network, each with what it says of that."""
 
 
@@ -22,7 +22,7 @@ class _Network(NamedTuple):
     """A network of the file."""
 
     key: str
-    part: Part
+    part: SourceValue
     name: str  # in lower case; empty unless it has a name of its own, or is external
     members: _Members
 
@@ -34,7 +34,7 @@ class _Network(NamedTuple):
         return [prefixed] if self.key == DEFAULT_NETWORK else [prefixed, self.key.lower()]
 
 
-def read_shared_networks(reader: Reader, key: Part, flags: Sequence[str]) -> None:
+def read_shared_networks(reader: ComposeReader, key: SourceValue, flags: Sequence[str]) -> None:
     """Join what the flags name, or else what the key names. Without both, the app stays in its networks."""
     networks = _read_networks(reader)
     entries = reader.read_whole_list(key, "--join", flags)
@@ -56,25 +56,25 @@ def read_shared_networks(reader: Reader, key: Part, flags: Sequence[str]) -> Non
     for name in sorted(of_inactive.keys() - joined) if entries is not None else ():
         advice = "to take it out, choose its profile too"
         reader.refuse(
-            Part(None, "--join") if flags else key, f"lacks {name}, which {of_inactive[name]} is in; {advice}"
+            SourceValue(None, "--join") if flags else key, f"lacks {name}, which {of_inactive[name]} is in; {advice}"
         )
     _note_networks(reader, networks)
 
 
-def _read_networks(reader: Reader) -> list[_Network]:
+def _read_networks(reader: ComposeReader) -> list[_Network]:
     """Return the declared and the used networks. Nothing about them is an error until one is joined."""
     declared = reader.top.get("networks")
-    members: dict[str, dict[str, Part]] = {DEFAULT_NETWORK: {}}
+    members: dict[str, dict[str, SourceValue]] = {DEFAULT_NETWORK: {}}
     with suppress(InputError):
         members |= {key: {} for key in declared.fields()}
     for name, service in reader.project.services.items():
         with reader.aside() as quiet, quiet.at(service.part):
-            for key, part in (service.part.get("networks").named() or {DEFAULT_NETWORK: Part(None)}).items():
-                members.setdefault(quiet.text(Part(key)), {})[name] = part
+            for key, part in (service.part.get("networks").named() or {DEFAULT_NETWORK: SourceValue(None)}).items():
+                members.setdefault(quiet.text(SourceValue(key)), {})[name] = part
     return [_Network(key, declared.get(key), read_network_name(reader, key), listed) for key, listed in members.items()]
 
 
-def read_network_name(reader: Reader, key: str) -> str:
+def read_network_name(reader: ComposeReader, key: str) -> str:
     """Return the name of a network in lower case; empty unless it has one of its own, or is external."""
     part = reader.top.get("networks").get(key)
     external = part.get("external")
@@ -86,7 +86,7 @@ def read_network_name(reader: Reader, key: str) -> str:
     return name.lower()
 
 
-def _find_members(reader: Reader, networks: Sequence[_Network], name: str) -> _Members | None:
+def _find_members(reader: ComposeReader, networks: Sequence[_Network], name: str) -> _Members | None:
     """Return the services that the file puts into the network with some name; None if it has no such network."""
     found = [network for network in networks if name in network.list_names(reader.app_name)]
     if not found:
@@ -104,7 +104,7 @@ def _takes_all(networks: Sequence[_Network], name: str) -> bool:
     return name.endswith(f"_{DEFAULT_NETWORK}") or not _list_written(networks)
 
 
-def _resolve(reader: Reader, networks: Sequence[_Network], typed: str) -> tuple[str, _Members]:
+def _resolve(reader: ComposeReader, networks: Sequence[_Network], typed: str) -> tuple[str, _Members]:
     """Return the name and the services of a network, given its name or its key."""
     if (members := _find_members(reader, networks, typed)) is not None:
         return typed, members
@@ -112,27 +112,27 @@ def _resolve(reader: Reader, networks: Sequence[_Network], typed: str) -> tuple[
         if network.key.lower() == typed:
             return network.list_names(reader.app_name)[0], network.members
     if _takes_all(networks, typed):
-        return typed, dict.fromkeys(reader.project.services, Part(None))
+        return typed, dict.fromkeys(reader.project.services, SourceValue(None))
     known = _list_written(networks)
     advice = near_miss(typed, known) or f"; it has {brief(', '.join(known), 200)}"
     raise InputError(f'the file has no network "{brief(typed, 80)}"{advice}')
 
 
-def _find_staying(reader: Reader, networks: Sequence[_Network], name: str) -> _Members:
+def _find_staying(reader: ComposeReader, networks: Sequence[_Network], name: str) -> _Members:
     """Return the services of a network that the app is in. If the file does not have it, no outsider gets in."""
     if (members := _find_members(reader, networks, name)) is not None:
         return members
     present = [service for service, joined in reader.deployed.networks.items() if name in joined]
     services = reader.project.services
     if _takes_all(networks, name) and len(present) == len(reader.deployed.networks):
-        return dict.fromkeys(services, Part(None))
+        return dict.fromkeys(services, SourceValue(None))
     join = Hint("--join", "x-workloadmanager.join")
     stays = Message(t"lacks {name}, in which the app stays until {join} names others, or none")
     reader.note(reader.top.get("networks"), stays)
-    return {service: Part(None) for service in present if service in services}
+    return {service: SourceValue(None) for service in present if service in services}
 
 
-def _join(reader: Reader, network: str, members: _Members) -> None:
+def _join(reader: ComposeReader, network: str, members: _Members) -> None:
     if reason := name_problem(network, MAX_ALIAS):
         raise InputError(f'the name of the network, "{brief(network, 80)}", {reason}')
     for name, part in members.items():
@@ -141,7 +141,7 @@ def _join(reader: Reader, network: str, members: _Members) -> None:
         service.settings.setdefault("shared_networks", {})[network] = list(dict.fromkeys(names))
 
 
-def _iter_names(reader: Reader, service: Service, membership: Part) -> Iterator[str]:
+def _iter_names(reader: ComposeReader, service: Service, membership: SourceValue) -> Iterator[str]:
     """Yield the names of a service in a network. The last is the one that Compose gives its container."""
     yield service.name
     yield from map(reader.text, membership.get("aliases").items())
@@ -150,7 +150,7 @@ def _iter_names(reader: Reader, service: Service, membership: Part) -> Iterator[
     yield ("_" if reader.switch("COMPOSE_COMPATIBILITY") else "-").join((reader.app_name, service.name, "1"))
 
 
-def _note_networks(reader: Reader, networks: Sequence[_Network]) -> None:
+def _note_networks(reader: ComposeReader, networks: Sequence[_Network]) -> None:
     """Name the flag for each network that is meant for other apps."""
     services = reader.project.services.values()
     joined = {name for service in services for name in service.shared_networks}

@@ -12,8 +12,8 @@ from ....rules.hosting._option_labels import describe_ports, split_port
 from ....schema import near_miss
 from ...inputs._site_syntax import MAX_PORT, NOT_HTTP
 from .._project import Service
-from .._reader import Reader
-from .._tree import Part
+from .._reader import ComposeReader
+from .._tree import SourceValue
 
 _RANGE = re.compile("([0-9]{1,5})(?:-([0-9]{1,5}))?")
 _ALL_ADDRESSES = ("", "0.0.0.0", "::", "[::]")  # noqa: S104 - as a file names them
@@ -23,7 +23,7 @@ _MAX_LISTED = 8
 class _Line(NamedTuple):
     """A line of ``ports``."""
 
-    part: Part
+    part: SourceValue
     address: str
     public: range
     targets: range
@@ -54,7 +54,7 @@ class _Line(NamedTuple):
         return {public: target for public, target in same_protocol.items() if target in self.targets}
 
 
-def read_open_ports(reader: Reader, key: Part, flags: Sequence[str], left_out: Collection[str]) -> None:
+def read_open_ports(reader: ComposeReader, key: SourceValue, flags: Sequence[str], left_out: Collection[str]) -> None:
     """Open what the flags name, or else what the key names. Without both, the lines that are open stay so."""
     services = reader.project.services
     lines = {name: list(_read_lines(reader, service)) for name, service in services.items()}
@@ -76,7 +76,9 @@ def read_open_ports(reader: Reader, key: Part, flags: Sequence[str], left_out: C
         for name, ports in reader.deployed.ports.items():
             if ports and name.lower() in reader.project.inactive - listed:
                 advice = "to close them, choose its profile too"
-                reader.refuse(Part(None, "--open") if flags else key, f"lacks {name}, which has open ports; {advice}")
+                reader.refuse(
+                    SourceValue(None, "--open") if flags else key, f"lacks {name}, which has open ports; {advice}"
+                )
     opened = [name for name, service in services.items() if service.open_ports]
     reader.project.notes = reader.project.notes_without_ports(opened)
     for name, service in services.items():
@@ -84,7 +86,7 @@ def read_open_ports(reader: Reader, key: Part, flags: Sequence[str], left_out: C
         _note_closed_ports(reader, service, lines[name])
 
 
-def find_mapped_port(reader: Reader, service: Service, public: int) -> int:
+def find_mapped_port(reader: ComposeReader, service: Service, public: int) -> int:
     """Return the container's side of the TCP line that has a port as its host's side; 0 if no line has."""
     for line in _read_lines(reader, service):
         if line.protocol == "tcp" and public in line.public:
@@ -92,7 +94,7 @@ def find_mapped_port(reader: Reader, service: Service, public: int) -> int:
     return 0
 
 
-def _read_lines(reader: Reader, service: Service) -> Iterator[_Line]:
+def _read_lines(reader: ComposeReader, service: Service) -> Iterator[_Line]:
     """Yield the lines of a service. `read_settings` has reported the malformed ones."""
     for part in service.part.get("ports").items() if service.ports else ():
         with reader.aside() as quiet, quiet.at(part):
@@ -101,7 +103,7 @@ def _read_lines(reader: Reader, service: Service) -> Iterator[_Line]:
                 yield line
 
 
-def _read_line(reader: Reader, part: Part) -> _Line:
+def _read_line(reader: ComposeReader, part: SourceValue) -> _Line:
     if isinstance(part.content, dict):
         values = [reader.value(part.get(key)) for key in ("host_ip", "published", "target", "protocol")]
         address, public, target, protocol = (value.text.strip() for value in values)
@@ -124,7 +126,7 @@ def _read_range(text: str) -> range:
     return range(first, last + 1) if first > 0 and last <= MAX_PORT else range(0)
 
 
-def _find_service(reader: Reader, typed: str, left_out: Collection[str]) -> Service:
+def _find_service(reader: ComposeReader, typed: str, left_out: Collection[str]) -> Service:
     services = reader.project.services
     for name, service in services.items():
         if name.lower() == typed.lower():
@@ -135,7 +137,7 @@ def _find_service(reader: Reader, typed: str, left_out: Collection[str]) -> Serv
     raise InputError(f'the form is SERVICE[:PORT], and there is no service "{brief(typed, 80)}"{advice}')
 
 
-def _pick_lines(reader: Reader, service: Service, lines: Sequence[_Line], typed: str) -> list[_Line]:
+def _pick_lines(reader: ComposeReader, service: Service, lines: Sequence[_Line], typed: str) -> list[_Line]:
     """Return the lines with a port of the container, or else of the server. ``typed`` can be empty, or a whole line."""
     reader.spend(service.part, sum(16 + len(line.targets) for line in lines))
     mapping, _, protocol = typed.lower().partition("/")
@@ -154,7 +156,7 @@ def _pick_lines(reader: Reader, service: Service, lines: Sequence[_Line], typed:
     return picked
 
 
-def _open_lines(reader: Reader, service: Service, lines: Sequence[_Line], *, may_keep: bool) -> None:
+def _open_lines(reader: ComposeReader, service: Service, lines: Sequence[_Line], *, may_keep: bool) -> None:
     """Open those of some lines that can be opened. It is an error if none can."""
     closed = []
     for line in lines:
@@ -169,7 +171,7 @@ def _open_lines(reader: Reader, service: Service, lines: Sequence[_Line], *, may
         reader.note(line.part, f"stays closed, as it {line.obstacle}")
 
 
-def _keep_open(reader: Reader, service: Service, lines: Sequence[_Line]) -> None:
+def _keep_open(reader: ComposeReader, service: Service, lines: Sequence[_Line]) -> None:
     """Open the lines that are open now, also if one of their two sides has changed."""
     deployed = reader.deployed.ports.get(service.name, {})
     if not deployed:
@@ -190,7 +192,7 @@ def _name_targets(ports: Mapping[str, int]) -> set[str]:
     return {f"{target}/{split_port(public)[1]}" for public, target in ports.items()}
 
 
-def _find_kept_ports(reader: Reader, service: Service, line: _Line) -> dict[str, int]:
+def _find_kept_ports(reader: ComposeReader, service: Service, line: _Line) -> dict[str, int]:
     """Return the open ports of a line whose variable this computer lacks. Its default must not move them."""
     if not line.lacks_variable or line.address not in _ALL_ADDRESSES:
         return {}
@@ -203,7 +205,7 @@ def _find_kept_ports(reader: Reader, service: Service, line: _Line) -> dict[str,
     return kept
 
 
-def _add_ports(reader: Reader, service: Service, line: _Line, ports: Mapping[str, int]) -> None:
+def _add_ports(reader: ComposeReader, service: Service, line: _Line, ports: Mapping[str, int]) -> None:
     reader.spend(line.part, len(reader.project.services))
     for other in reader.project.services.values():
         for public in sorted(other.open_ports.keys() & ports.keys()):
@@ -212,7 +214,7 @@ def _add_ports(reader: Reader, service: Service, line: _Line, ports: Mapping[str
     service.settings.setdefault("ports", {}).update(ports)
 
 
-def _note_closed_ports(reader: Reader, service: Service, lines: Sequence[_Line]) -> None:
+def _note_closed_ports(reader: ComposeReader, service: Service, lines: Sequence[_Line]) -> None:
     """Name the flag for the ports that stay closed. Those that are not HTTP get a note also beside a website."""
     opened = _name_targets(service.open_ports)
     wanted = [port for port in service.ports if port not in opened and _needs_public_port(port)]

@@ -10,15 +10,15 @@ from ....rules import MAX_SITES
 from ....schema import near_miss
 from ...inputs._site_syntax import TOO_MANY, Publication, port_in, truth_of
 from .._project import Service
-from .._reader import LimitExceeded, Reader
+from .._reader import ComposeReader, LimitExceeded
 from .._service_keys import list_exposed_ports, tcp_ports
-from .._tree import Part
+from .._tree import SourceValue
 from ._open_key import find_mapped_port
 
 _FORM = "the form is SERVICE[:PORT][=NAME]"
 
 
-def read_names(reader: Reader, listed: Part, given: Sequence[str], left_out: Collection[str]) -> None:
+def read_names(reader: ComposeReader, listed: SourceValue, given: Sequence[str], left_out: Collection[str]) -> None:
     """Add public names to the services. A name ``given`` on the command line replaces the same one in the file."""
     reader.project.lists_names = listed.content is not None
     found = list[tuple[Service, Publication]]()
@@ -36,7 +36,7 @@ def read_names(reader: Reader, listed: Part, given: Sequence[str], left_out: Col
     reader.project.notes = reader.project.notes_without_ports({service.name for service, _ in found})
 
 
-def _entries(reader: Reader, listed: Part, given: Sequence[str]) -> Iterator[tuple[Part, str]]:
+def _entries(reader: ComposeReader, listed: SourceValue, given: Sequence[str]) -> Iterator[tuple[SourceValue, str]]:
     """Yield each name as ``SERVICE[:PORT][=NAME]``. A mapping has ``SERVICE[:PORT]`` with one name or several."""
     for table in [listed] if isinstance(listed.content, dict) else listed.items():
         with reader.at(table):
@@ -47,10 +47,10 @@ def _entries(reader: Reader, listed: Part, given: Sequence[str]) -> Iterator[tup
                             yield part, f"{key}={'' if truth else name}"
             elif (text := reader.text(table)) and (text != "none" or text in reader.project.services):
                 yield table, text
-    yield from ((Part(text, "--publish"), text) for text in given)
+    yield from ((SourceValue(text, "--publish"), text) for text in given)
 
 
-def _read(reader: Reader, part: Part, text: str) -> tuple[Service, Publication]:
+def _read(reader: ComposeReader, part: SourceValue, text: str) -> tuple[Service, Publication]:
     target, _, name = text.partition("=")
     key, _, port = (each.strip() for each in target.partition(":"))
     services = reader.project.services
@@ -72,7 +72,7 @@ def _read(reader: Reader, part: Part, text: str) -> tuple[Service, Publication]:
     )
 
 
-def _find_other_side(reader: Reader, service: Service, port: int) -> int:
+def _find_other_side(reader: ComposeReader, service: Service, port: int) -> int:
     """Return the container's side of a port that the file has only as the host's side; otherwise 0."""
     mapped_port = find_mapped_port(reader, service, port) if port else 0
     if not mapped_port or port in tcp_ports(reader, service):

@@ -6,14 +6,14 @@ from contextlib import suppress
 from ....errors import InputError
 from ....rules.reservation._options import MAX_SEGMENTS
 from .. import _keys as keys
-from .._reader import Reader
-from .._tree import Part
+from .._reader import ComposeReader
+from .._tree import SourceValue
 from ._join_key import DEFAULT_NETWORK, read_network_name
 
 _HARMLESS_OPTIONS = ("com.docker.network.driver.mtu", "com.docker.network.bridge.name")
 
 
-def read_segments(reader: Reader) -> None:
+def read_segments(reader: ComposeReader) -> None:
     """Give each service its networks, unless they change nothing. Those of other profiles count, as they can run."""
     joined = _list_joined(reader)
     services = reader.project.services
@@ -38,7 +38,7 @@ def read_segments(reader: Reader) -> None:
             service.settings["segments"] = {names[key]: numbers[names[key]] for key in sorted(own)}
 
 
-def _list_joined(reader: Reader) -> dict[str, list[str]]:
+def _list_joined(reader: ComposeReader) -> dict[str, list[str]]:
     """Return the keys of the networks of each service in the file. Errors are reported where a service is read."""
     joined = {}
     with suppress(InputError):
@@ -46,11 +46,11 @@ def _list_joined(reader: Reader) -> dict[str, list[str]]:
             with reader.aside() as quiet, quiet.at(part):
                 written = part.get("networks").named() or [DEFAULT_NETWORK]
                 reader.spend(part, 1024 * len(written))
-                joined[name] = [quiet.text(Part(key)) for key in written]
+                joined[name] = [quiet.text(SourceValue(key)) for key in written]
     return joined
 
 
-def _read_network(reader: Reader, part: Part) -> bool:
+def _read_network(reader: ComposeReader, part: SourceValue) -> bool:
     """Check a network that a service is in, and return whether it is internal."""
     reader.table(part, keys.TOP_NETWORK)
     if reader.text(part.get("driver")) not in ("", "bridge", "overlay"):

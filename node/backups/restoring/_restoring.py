@@ -6,39 +6,44 @@ from dataclasses import dataclass
 import msgspec
 from msgspec.structs import replace
 
-from ....rules import GOOD_TAG, SOURCE_PREFIX, VOLUMES_FOLDER, Restore
+from ....rules import GOOD_TAG, SOURCE_PREFIX, VOLUMES_FOLDER, RestoreRequest
 from ...system._disks import find_pool, is_pooled, measure_disk
 from ...system._loop_disks import measure_fill
 from ...system._pool import MAKE_ROOM, count_usage
 from ...uploads._folders import name_index
 from ...uploads._store import name_manifest
-from .._app import App
+from .._anonymous_volumes import create_kept, find_kept, list_kept, locate_kept, remove_kept
+from .._app import NodeApp
 from .._failures import Interrupted, ResticError, describe_error
-from .._kept import create_kept, find_kept, list_kept, locate_kept, remove_kept
 from .._pausing import stop_users
 from .._repository import ensure_repository
 from .._restic import Restic, read_message
-from .._snapshots import Snapshots
-from .._state import Overwrite, read_access
-from ._transfers import Route, list_entries, plan_routes
+from .._snapshots import SnapshotTaker
+from .._state import PartialRestore, read_access
+from ._transfers import RestorePath, list_entries, plan_routes
 from ._writing import empty_volumes, write_route, write_volumes
 
 _BLOCK = 4096  # bytes that a file can take beyond its size
 
 
 class _Stats(msgspec.Struct):
+    """The size of a snapshot, as ``restic stats`` prints it."""
+
     total_size: int
     total_file_count: int = 0
 
 
 @dataclass(frozen=True, slots=True)
-class Restoring:
-    """Runs in the task of the backup container. ``_own`` is for the app's own repository."""
+class Restorer:
+    """Restores an app's volumes from a snapshot.
 
-    _app: App
+    Runs in the task of the backup container. ``_own`` is for the app's own repository.
+    """
+
+    _app: NodeApp
     _own: Restic
 
-    def carry_out(self, restore: Restore) -> None:
+    def carry_out(self, restore: RestoreRequest) -> None:
         """Restore a snapshot, and record that. After an error, the volumes may need `undo`."""
         app = self._app
         container = self._own.container
@@ -65,7 +70,7 @@ class Restoring:
             if not (app.state.is_new or restore.discard_present):
                 task.set("pending", f"{progress}: saving the present data")
                 way_back = self._save_present()
-            earlier = Overwrite({}, way_back, self._own.access)
+            earlier = PartialRestore({}, way_back, self._own.access)
         task.set("pending", f"{progress}: writing the volumes")
         try:
             self._overwrite(source, restore.snapshot, folders, routes, earlier)
@@ -98,7 +103,12 @@ class Restoring:
             self._app.record(overwrite=None, undo_failure="", before=None)
 
     def _overwrite(
-        self, source: Restic, snapshot: str, folders: Collection[str], routes: Sequence[Route], earlier: Overwrite
+        self,
+        source: Restic,
+        snapshot: str,
+        folders: Collection[str],
+        routes: Sequence[RestorePath],
+        earlier: PartialRestore,
     ) -> None:
         """Write the volumes with some names, and then the routes. ``earlier`` has what other attempts have touched."""
         app = self._app
@@ -107,7 +117,7 @@ class Restoring:
         kept = {route.target.home: route.kept for route in routes if route.kept}
         names = {*folders, *(route.target.home for route in routes if not route.kept)}
         volumes = {name: container.volume_ids[name] for name in names}
-        container.lifecycle.database_logs.shelter(app.list_users(), volumes.values())
+        container.lifecycle.wal_manager.shelter(app.list_users(), volumes.values())
         added = earlier.added | (kept.keys() - list_kept(app, root_size).keys())
         touched = replace(earlier, volumes=volumes | dict(earlier.volumes), kept=kept | dict(earlier.kept), added=added)
         app.record(overwrite=touched)
@@ -154,7 +164,7 @@ class Restoring:
             try:
                 container.mount_kept(find_kept(app, container.lifecycle.root_size))
                 ensure_repository(app, self._own)
-                return Snapshots(app, self._own).take_stopped(manifest, lambda: None).id
+                return SnapshotTaker(app, self._own).take_stopped(manifest, lambda: None).id
             except Interrupted:
                 continue
             except ResticError as error:
@@ -165,9 +175,9 @@ class Restoring:
         """Remove the logs that containers have of the databases in some folders: they are of another time."""
         container = self._own.container
         volumes = {container.volume_ids[name]: container.disks[name] for name in folders}
-        container.lifecycle.database_logs.discard([task.workload for task in self._app.list_users()], volumes)
+        container.lifecycle.wal_manager.discard([task.workload for task in self._app.list_users()], volumes)
 
-    def _write_back(self, overwrite: Overwrite, folders: Collection[str]) -> None:
+    def _write_back(self, overwrite: PartialRestore, folders: Collection[str]) -> None:
         """Give some of the volumes and kept folders of a failed restore what they had before it."""
         app = self._app
         container = self._own.container
@@ -193,7 +203,7 @@ class Restoring:
             code.refresh()
 
 
-def _check_room(app: App, restic: Restic, snapshot: str, folders: Collection[str]) -> None:
+def _check_room(app: NodeApp, restic: Restic, snapshot: str, folders: Collection[str]) -> None:
     """Refuse a snapshot that a full pool cannot take. After a failed attempt, the present data might not fit either."""
     disks = restic.container.disks
     pool = find_pool(restic.container.task.workload.folder)

@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 import msgspec
 
-from ....rules import MANIFEST_PATH, VOLUMES_FOLDER, Manifest, Place
+from ....rules import MANIFEST_PATH, VOLUMES_FOLDER, DataLocation, SnapshotManifest
 from ....rules.hosting._data_layout import Layout, is_within
 from ....rules.reservation._saved_folders import (
-    Transfer,
+    FolderTransfer,
     add_kept,
     list_transfers,
     match_services,
@@ -18,14 +18,14 @@ from ....rules.reservation._saved_folders import (
     read_layouts,
 )
 from ...containers._volume_anonymous import is_usable
-from .._app import App
+from .._anonymous_volumes import list_services, read_homes
+from .._app import NodeApp
 from .._failures import ResticError
-from .._kept import list_services, read_homes
 from .._restic import Restic, read_messages
-from .._state import Kept
+from .._state import AnonymousVolume
 
 
-class Listed(msgspec.Struct):
+class SnapshotEntry(msgspec.Struct):
     """A line of ``restic ls``: the snapshot, or one of its entries."""
 
     tags: tuple[str, ...] = ()
@@ -36,14 +36,14 @@ class Listed(msgspec.Struct):
     mode: int = 0  # as Go has it
 
 
-class Route(NamedTuple):
+class RestorePath(NamedTuple):
     """A folder of a snapshot, and where it goes. The homes are names in `VOLUMES_FOLDER`."""
 
-    source: Place
-    target: Place
+    source: DataLocation
+    target: DataLocation
     others: tuple[str, ...]  # the folders in it that have routes of their own, from its top
     service: str
-    kept: Kept | None  # the home of the target, unless that is a volume
+    kept: AnonymousVolume | None  # the home of the target, unless that is a volume
 
     @property
     def is_direct(self) -> bool:
@@ -51,21 +51,21 @@ class Route(NamedTuple):
         return self.source == self.target and self.source.folder == "/" and not self.others
 
 
-def locate_in_container(place: Place) -> str:
+def locate_in_container(place: DataLocation) -> str:
     return f"{VOLUMES_FOLDER}/{place.home}{place.folder}".rstrip("/")
 
 
-def list_entries(restic: Restic, snapshot: str, folder: str) -> list[Listed]:
+def list_entries(restic: Restic, snapshot: str, folder: str) -> list[SnapshotEntry]:
     argv = ("ls", "--json", "--no-lock", snapshot, folder)
     try:
-        return read_messages(restic.ask(*argv), Listed)
+        return read_messages(restic.ask(*argv), SnapshotEntry)
     except ResticError as error:
         if re.search("failed to load snapshot.*not exist", error.errors):
             raise RuntimeError(f"the repository has no snapshot {snapshot[:8]}") from error
         raise
 
 
-def plan_routes(app: App, restic: Restic, snapshot: str, saved_folders: set[str]) -> list[Route]:
+def plan_routes(app: NodeApp, restic: Restic, snapshot: str, saved_folders: set[str]) -> list[RestorePath]:
     """Return the routes of a snapshot that has some folders, with outer ones first. Nothing changes."""
     container = restic.container
     services = list_services(app)
@@ -77,11 +77,13 @@ def plan_routes(app: App, restic: Restic, snapshot: str, saved_folders: set[str]
     saved, is_same_app = _read_saved(app, restic, snapshot)
     # A new app has no homes yet. A move fills it from an earlier snapshot, whose kept folders may have volumes by now.
     planned = read_layouts(app.revision.text.json) if app.state.is_new else {}
-    routes = list[Route]()
+    routes = list[RestorePath]()
     for then, now in match_services(saved, services, is_same_app=is_same_app).items():
         present = planned.get(now, {}) | {path: names.get(home, home) for path, home in homes[now].items()}
         transfers = list(list_transfers(saved[then], present))
-        found = [_make_route(transfer, transfers, then, Kept(services[now], now, "")) for transfer in transfers]
+        found = [
+            _make_route(transfer, transfers, then, AnonymousVolume(services[now], now, "")) for transfer in transfers
+        ]
         routes += [route for route in found if route.source.home in saved_folders]
     for route in routes:
         _check_target(app, route, container.disks)
@@ -89,10 +91,10 @@ def plan_routes(app: App, restic: Restic, snapshot: str, saved_folders: set[str]
     return [route for route in routes if not _gives_way(route, _list_rivals(route, routes, used), restic, snapshot)]
 
 
-def _read_saved(app: App, restic: Restic, snapshot: str) -> tuple[dict[str, Layout], bool]:
+def _read_saved(app: NodeApp, restic: Restic, snapshot: str) -> tuple[dict[str, Layout], bool]:
     """Return the layouts that the services had, and whether they were those of this very reservation."""
     try:
-        manifest = msgspec.json.decode(restic.ask("dump", "--no-lock", snapshot, MANIFEST_PATH), type=Manifest)
+        manifest = msgspec.json.decode(restic.ask("dump", "--no-lock", snapshot, MANIFEST_PATH), type=SnapshotManifest)
         layouts = read_layouts(manifest.json)
         for text in manifest.earlier:
             layouts |= read_layouts(text.json, text.workload_ids)
@@ -107,7 +109,9 @@ def _read_saved(app: App, restic: Restic, snapshot: str) -> tuple[dict[str, Layo
     return add_kept(mounts, kept), manifest.reservation_id == app.origin.reservation_id
 
 
-def _make_route(transfer: Transfer, transfers: list[Transfer], earlier_name: str, owner: Kept) -> Route:
+def _make_route(
+    transfer: FolderTransfer, transfers: list[FolderTransfer], earlier_name: str, owner: AnonymousVolume
+) -> RestorePath:
     path, source, target = transfer
     others = tuple(other.path.removeprefix(path) for other in transfers if other.path.startswith(f"{path}/"))
     kept = None
@@ -116,10 +120,10 @@ def _make_route(transfer: Transfer, transfers: list[Transfer], earlier_name: str
     if target.is_kept:
         kept = msgspec.structs.replace(owner, path=target.home)
         target = target._replace(home=name_kept_folder(owner.service, target.home))
-    return Route(source, target, others, owner.service, kept)
+    return RestorePath(source, target, others, owner.service, kept)
 
 
-def _check_target(app: App, route: Route, volumes: Mapping[str, object]) -> None:
+def _check_target(app: NodeApp, route: RestorePath, volumes: Mapping[str, object]) -> None:
     if route.kept:
         records = app.locate(route.kept.gwid).records().values()
         if any(record.is_prepared and not record.keeps_folders for record in records):  # it would undo the restore
@@ -129,7 +133,7 @@ def _check_target(app: App, route: Route, volumes: Mapping[str, object]) -> None
         raise RuntimeError(f"{where}; restore the snapshot as a new app, with --name")
 
 
-def _list_rivals(route: Route, routes: list[Route], used_volumes: set[str]) -> Iterator[str]:
+def _list_rivals(route: RestorePath, routes: list[RestorePath], used_volumes: set[str]) -> Iterator[str]:
     """Yield the other folders of the snapshot that belong in the same place, as services share a volume by now."""
     target = route.target
     if target.home in used_volumes:
@@ -141,7 +145,7 @@ def _list_rivals(route: Route, routes: list[Route], used_volumes: set[str]) -> I
             yield posixpath.normpath(f"{locate_in_container(other.source)}/{inner}")
 
 
-def _gives_way(route: Route, rivals: Iterator[str], restic: Restic, snapshot: str) -> bool:
+def _gives_way(route: RestorePath, rivals: Iterator[str], restic: Restic, snapshot: str) -> bool:
     """Return whether a route is left out, as only a rival has files. Raise if both have some."""
 
     def has_files(folder: str) -> bool:

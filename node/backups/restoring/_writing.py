@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
-from ....rules import VOLUMES_FOLDER, Place
+from ....rules import VOLUMES_FOLDER, DataLocation
 from ....rules.hosting._data_layout import RECORD_FOLDER
 from ...containers._volume_copy import empty_folder
 from ...containers._volume_populate import COPY_TIMEOUT, keep_owner, make_folder, open_folder, path_to
@@ -17,7 +17,7 @@ from ...system._process import run
 from .._failures import ResticError
 from .._freeze import sync_disks
 from .._restic import Restic, escape_pattern
-from ._transfers import Route, list_entries, locate_in_container
+from ._transfers import RestorePath, list_entries, locate_in_container
 
 _CURED_BY_EMPTYING = re.compile(
     "no space left on device|directory not empty|permission denied|Unexpected content in|Invalid file size for"
@@ -33,10 +33,10 @@ def write_volumes(restic: Restic, snapshot: str, folders: Collection[str]) -> No
         return
     argv = ["--target", VOLUMES_FOLDER, f"{snapshot}:{VOLUMES_FOLDER}"]
     argv += [f"--include=/{escape_pattern(name)}" for name in folders]
-    _restore(restic, argv, [Place(name, "/") for name in folders])
+    _restore(restic, argv, [DataLocation(name, "/") for name in folders])
 
 
-def write_route(restic: Restic, snapshot: str, route: Route) -> None:
+def write_route(restic: Restic, snapshot: str, route: RestorePath) -> None:
     """Restore a folder of a snapshot at another place. If the snapshot lacks it, that place is emptied."""
     container = restic.container
     home = container.folders[route.target.home]
@@ -57,7 +57,7 @@ def write_route(restic: Restic, snapshot: str, route: Route) -> None:
     _restore(restic, [*argv, *(f"--exclude={escape_pattern(path)}" for path in excluded)], [route.target])
 
 
-def _restore(restic: Restic, selection: Sequence[str], targets: Sequence[Place]) -> None:
+def _restore(restic: Restic, selection: Sequence[str], targets: Sequence[DataLocation]) -> None:
     container = restic.container
     argv = ["restore", "--quiet", "--no-lock", "--delete", "--overwrite", "always", "--sparse", "--verify", *selection]
     with ExitStack() as stack:

@@ -17,7 +17,7 @@ from ...containers._arguments import list_single_files, locate_volumes, name_cop
 from ...containers._volume_populate import lock_volume
 from ...system._workload import LocalWorkload
 from .._copies import identify_version
-from ._merge import RECORD, Filling
+from ._merge import RECORD, VolumeMerge
 from ._mounts import FilledMounts, relate
 from ._sent_files import SentFiles
 from ._tree import Owner, Tree
@@ -30,12 +30,14 @@ _DELIVERED = "delivered.json"  # beside the volumes, so that a restore does not 
 _MAX_DELIVERED = 256
 
 
-class Clash(RuntimeError):
+class FileClash(RuntimeError):
     """The customer and the program have both changed a file."""
 
 
-class Delivery:
-    """The files of one version. ``options`` are unsealed; ``volumes`` are by id.
+class FileDelivery:
+    """Puts the project's files into the volumes of one version of a container.
+
+    The files of one version. ``options`` are unsealed; ``volumes`` are by id.
 
     Call `refuse_clashes` and `fill_single_files` before podman mounts the volumes, and then `fill`.
     """
@@ -52,7 +54,7 @@ class Delivery:
         self._conflicts = list[FileConflict]()
 
     def refuse_clashes(self) -> None:
-        """Raise `Clash` at the first start with new files, if the program has written where these would go."""
+        """Raise `FileClash` at the first start with new files, if the program has written where these would go."""
         options = self._options
         if not options.files_revision or identify_version(self._workload) in self._list_delivered():
             return
@@ -64,7 +66,7 @@ class Delivery:
                     paths += [self._locate(target, path) for path in filling.list_clashes(self._read(target).digests)]
         if paths := [path for path in paths if not find_mountpoint(options.overwrites, path)]:
             listed = brief(", ".join(paths), 200)
-            raise Clash(f"you and the app have both changed {listed}; run up again, which names the ways on")
+            raise FileClash(f"you and the app have both changed {listed}; run up again, which names the ways on")
 
     def fill_single_files(self) -> None:
         """Merge the uploaded files that are mounts of their own. A mount keeps the file that it has once got."""
@@ -134,7 +136,7 @@ class Delivery:
                 with lock_volume(self._mounted[target]):
                     self._mounts.open(self._mounted[target]).give_to(user)
 
-    def _is_delivered(self, filling: Filling, target: str) -> bool:
+    def _is_delivered(self, filling: VolumeMerge, target: str) -> bool:
         """Return whether a volume has its uploaded folder, which then need not be read."""
         return target in self._options.uploads and filling.has_upload(self._options.uploads[target])
 

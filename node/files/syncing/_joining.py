@@ -12,12 +12,12 @@ from ....rules.hosting._data_layout import SIDE_SUFFIXES
 from ...containers._volume_copy import stage_copy
 from ...containers._volume_populate import open_folder, path_to
 from ._contents import has_data, has_digest, list_logs
-from ._merge import Filling
+from ._merge import VolumeMerge
 from ._tree import CHUNK, Tree
 
 
 def join_folder(
-    filling: Filling, source: int, folder: str, excluded: Iterable[str], digests: Mapping[str, str]
+    filling: VolumeMerge, source: int, folder: str, excluded: Iterable[str], digests: Mapping[str, str]
 ) -> None:
     """Add the files of an open ``source`` to a ``folder`` of a volume. ``digests`` are those of the project's files."""
     volume = filling.tree
@@ -38,7 +38,7 @@ def join_folder(
     filling.save()
 
 
-def _join_entry(filling: Filling, path: str, own: Tree, own_path: str, digest: str) -> None:
+def _join_entry(filling: VolumeMerge, path: str, own: Tree, own_path: str, digest: str) -> None:
     """Decide between an entry of the service and that of the volume."""
     volume = filling.tree
     if volume.stat(path):

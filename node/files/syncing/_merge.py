@@ -21,7 +21,7 @@ from ....rules.reservation._files import FileVersion, describe_file, get_default
 from ....rules.reservation._options import ConflictCause
 from ...containers._volume_populate import make_folder
 from ._contents import has_data, has_digest, list_logs, read_digests
-from ._record import ABSENT, Conflict, Step, VolumeRecord
+from ._record import ABSENT, MergeStep, RecordedConflict, VolumeRecord
 from ._sent_files import SentFiles
 from ._staging import STAGED, Stager, stage
 from ._tree import CHUNK, Owner, Tree
@@ -35,8 +35,11 @@ _Present = Literal["missing", "placed", "same", "folder", "written"]
 """What is at a path: nothing; nothing to lose; the new content; only the project's files; or a program's data."""
 
 
-class Filling:
-    """One volume, as one version of a service sees it. All paths are relative to it. Hold the volume's lock."""
+class VolumeMerge:
+    """Merges the customer's files into one volume, and keeps what the app has written.
+
+    One volume, as one version of a service sees it. All paths are relative to it. Hold the volume's lock.
+    """
 
     def __init__(self, volume: Path, service: str, version: str, root_user: int) -> None:
         self.tree = Tree(volume)
@@ -233,7 +236,7 @@ class Filling:
             if is_private(mode):
                 self.tree.change_owner(path, self._root_user, *owner)
 
-    def list_conflicts(self) -> list[Conflict]:
+    def list_conflicts(self) -> list[RecordedConflict]:
         """Return those that this version of the service has met."""
         return [conflict for conflict in self._record.conflicts if self._is_own(conflict) and not conflict.is_silent]
 
@@ -247,7 +250,7 @@ class Filling:
 
     def choose_aside(self, path: str, cause: ConflictCause) -> str:
         """Return a free place for another version of a file, and record the conflict."""
-        return self._set_aside(Conflict(path, cause, self._service, self._version))
+        return self._set_aside(RecordedConflict(path, cause, self._service, self._version))
 
     def save(self) -> None:
         """Write the record, after all that was written to the volume before."""
@@ -265,13 +268,13 @@ class Filling:
         self.tree.sync()
         self._saved = hash(text)
 
-    def _is_own(self, conflict: Conflict) -> bool:
+    def _is_own(self, conflict: RecordedConflict) -> bool:
         return (conflict.service, conflict.version) == (self._service, self._version)
 
     def _get_base(self, path: str) -> str:
         return self._record.placed.get(path, ABSENT)
 
-    def _set_aside(self, conflict: Conflict) -> str:
+    def _set_aside(self, conflict: RecordedConflict) -> str:
         places = (f"{RECORD_FOLDER}/{number}/{conflict.path}" for number in count(1))
         aside = next(place for place in places if not self.tree.stat(place))
         self._record.conflicts.append(msgspec.structs.replace(conflict, aside=aside))
@@ -310,13 +313,13 @@ class Filling:
         if is_written and not (wanted or source):
             self._record.removed.add(path)
             return
-        conflict = Conflict(path, "edit", self._service, self._version, "", left, is_undone=bool(source))
+        conflict = RecordedConflict(path, "edit", self._service, self._version, "", left, is_undone=bool(source))
         if wanted and not (source or stays_deleted):
             if not self._record.steps:
                 self.make_record_folder()
             source = stager.stage(path, is_missing=present == "missing", is_written=is_written)
         aside = self._set_aside(msgspec.structs.replace(conflict, is_silent=present != "written")) if is_written else ""
-        self._record.steps.append(Step(path, source, aside, base))
+        self._record.steps.append(MergeStep(path, source, aside, base))
         self._set_placed(path, wanted)
 
     def _stays(self, path: str, wanted: str, present: _Present) -> bool:
@@ -327,7 +330,7 @@ class Filling:
             return True  # a log that does not arrive with its database would damage another
         if present in ("same", "written") and self._is_database(path):
             if wanted and present == "written":
-                record.conflicts.append(Conflict(path, "database", self._service, self._version))
+                record.conflicts.append(RecordedConflict(path, "database", self._service, self._version))
             return True
         if present == "same" and path not in record.placed:
             record.found.add(path)
@@ -408,7 +411,7 @@ class Filling:
             self.save()
         return failures
 
-    def _do(self, step: Step) -> None:
+    def _do(self, step: MergeStep) -> None:
         """Do a step, unless that has happened before a crash."""
         tree = self.tree
         if step.source and not tree.stat(step.source):

@@ -9,22 +9,22 @@ from collections.abc import Iterable, Mapping
 from contextlib import ExitStack
 from pathlib import Path
 
-from ....rules import Move, WorkloadOptions, find_mountpoint
+from ....rules import DataMove, WorkloadOptions, find_mountpoint
 from ....rules.hosting._data_layout import RECORD_FOLDER, is_within
 from ...containers._arguments import list_single_files, locate_volumes, normal_path
-from ...containers._data_locations import Homes, explaining_failure
+from ...containers._data_locations import DataLocations, explaining_failure
 from ...containers._volume_populate import open_folder
 from ...system._workload import LocalWorkload
-from .._copies import Copies, Copy, identify_version
+from .._copies import CopiedFile, CopiedFiles, identify_version
 from ._joining import join_folder
-from ._merge import Filling
+from ._merge import VolumeMerge
 from ._sent_files import SentFiles
 
 
 class FilledMounts:
     """The volumes of one version that get the project's files. ``options`` are unsealed; ``volumes`` are by id.
 
-    Its methods need the locks of the volumes, which a `Delivery` takes itself.
+    Its methods need the locks of the volumes, which a `FileDelivery` takes itself.
     """
 
     def __init__(self, workload: LocalWorkload, options: WorkloadOptions, volumes: Mapping[str, Path]) -> None:
@@ -51,11 +51,11 @@ class FilledMounts:
         """Return the volumes on which another service may be running."""
         return {volume for volume in self.folders.values() if self.open(volume).has_others}
 
-    def is_target(self, move: Move) -> bool:
+    def is_target(self, move: DataMove) -> bool:
         """Return whether a move ends in one of these volumes."""
         return self._volumes.get(move.target.home) in self.folders.values()
 
-    def join(self, move: Move, home: Path, before: Copies) -> None:
+    def join(self, move: DataMove, home: Path, before: CopiedFiles) -> None:
         """Add the source of a move, which lies in ``home``, to the files of its target."""
         digests = relate(before.digests, move.path)
         filling = self.open(self._volumes[move.target.home])
@@ -66,7 +66,9 @@ class FilledMounts:
                 return
             join_folder(filling, source, move.target.folder.lstrip("/"), move.others, digests)
 
-    def adopt(self, moves: Iterable[Move], leaving: Iterable[Copy], before: Copies, homes: Homes) -> None:
+    def adopt(
+        self, moves: Iterable[DataMove], leaving: Iterable[CopiedFile], before: CopiedFiles, homes: DataLocations
+    ) -> None:
         """Record which of the files that have just moved are the project's, so that the program's changes stay."""
         moved = [move.path for move in moves]
         copies = {copy.path: copy for copy in leaving if copy.locate(self._workload).exists()}
@@ -82,7 +84,7 @@ class FilledMounts:
                 filling.take_copy(path, copy.locate(self._workload), is_written=copy.is_written(self._workload))
             filling.adopt(relate({path: before.digests[path] for path in arrived}, target), before.version)
 
-    def undo_edits(self, moves: Iterable[Move]) -> None:
+    def undo_edits(self, moves: Iterable[DataMove]) -> None:
         """Bring the earlier files back in each volume whose folder becomes a copy again, as after a failed update."""
         copies = {normal_path(path): file for path, file in self._options.copies.items()}
         for move in moves:
@@ -98,10 +100,12 @@ class FilledMounts:
         """The empty folder that hides the records."""
         return self._workload.folder / "disk" / "cover"
 
-    def open(self, volume: Path) -> Filling:
+    def open(self, volume: Path) -> VolumeMerge:
         """Return one of its volumes, as this version sees it."""
         workload = self._workload
-        return Filling(volume, workload.options.name or workload.gwid, identify_version(workload), workload.uid_base)
+        return VolumeMerge(
+            volume, workload.options.name or workload.gwid, identify_version(workload), workload.uid_base
+        )
 
 
 def relate[Value](by_path: Mapping[str, Value], folder: str) -> dict[str, Value]:
@@ -110,5 +114,5 @@ def relate[Value](by_path: Mapping[str, Value], folder: str) -> dict[str, Value]
     return {path.removeprefix(start): value for path, value in by_path.items() if path.startswith(start)}
 
 
-def _is_other(path: str, move: Move) -> bool:
+def _is_other(path: str, move: DataMove) -> bool:
     return bool(find_mountpoint(move.others, path))

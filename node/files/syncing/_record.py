@@ -8,7 +8,7 @@ ABSENT = ""
 """The digest of a file that the project does not have."""
 
 
-class Conflict(msgspec.Struct, frozen=True):
+class RecordedConflict(msgspec.Struct, frozen=True):
     """A file of which there were two versions."""
 
     path: str
@@ -30,7 +30,7 @@ class Conflict(msgspec.Struct, frozen=True):
         return (self.path, self.cause, self.base) == (path, "edit", digest)
 
 
-class Step(msgspec.Struct, frozen=True):
+class MergeStep(msgspec.Struct, frozen=True):
     """A change of one path, which only renames and deletes."""
 
     path: str
@@ -47,8 +47,8 @@ class VolumeRecord(msgspec.Struct, omit_defaults=True):
     removed: set[str] = set()  # the files that the project has lost, and that stay, as the program has changed them
     deleted: list[tuple[str, str]] = []  # the project's earlier files that the program had deleted, with their digests
     versions: list[str] = []  # those of all services that have been here; one that comes again is a rollback
-    conflicts: list[Conflict] = []
-    steps: list[Step] = []  # what is decided, and may not be done
+    conflicts: list[RecordedConflict] = []
+    steps: list[MergeStep] = []  # what is decided, and may not be done
     folders: dict[str, list[str]] = {}  # the project's empty ones by service, so that each is made only once
     modes: dict[str, dict[str, int]] = {}  # those of ``brought`` that are not 644, by service
     found: set[str] = set()  # the project's files that were here before it had them, so that they outlast a rollback

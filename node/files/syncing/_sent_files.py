@@ -8,7 +8,7 @@ from ....rules.reservation._files import FileVersion, describe_file
 
 
 class SentFiles(NamedTuple):
-    """All paths are relative to the volume."""
+    """The files that the customer has sent for a volume. All paths are relative to the volume."""
 
     versions: Mapping[str, FileVersion]
     read: Callable[[str, FileVersion], Iterator[bytes]]  # yields the content of one

@@ -5,9 +5,9 @@ from itertools import islice
 from .... import apps
 from ....bcdb import Filter
 from ....engine.balances._book import iter_balances
-from ....engine.transactions._entrances import read_entrances_of
+from ....engine.transactions._endpoints import read_entrances_of
 from ....models.replies import Balance
-from ....rules import SIGNING, Case, NextAction, build_backup_status, describe_last_backup, ends_soon
+from ....rules import SIGNING, NextAction, ReservationState, build_backup_status, describe_last_backup, ends_soon
 from ..page._labels import title_of
 from ..page._namesakes import describe_twin
 from ..page._pools import describe_usage
@@ -62,7 +62,7 @@ def _ids(page: PageRequest, states: tuple[int, ...], limit: int, first: int = 0)
         return list(islice(reader.find_ids(wanted), limit))
 
 
-def _row(page: PageRequest, case: Case) -> PageData:
+def _row(page: PageRequest, case: ReservationState) -> PageData:
     runs = case.state is NextAction.deploy
     entrances = read_entrances_of(page.site.context, case, page.states(case).statuses)
     names = list({name.site.name: name for name in entrances.names}.values())

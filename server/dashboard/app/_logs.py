@@ -9,17 +9,17 @@ from ....common.address import is_loopback
 from ....common.words import DAY
 from ....engine import Role
 from ....engine.transactions._relatives import read_successor_id
-from ....rules import Case, Data, NextAction, WorkloadStatus
+from ....rules import Data, NextAction, ReservationState, WorkloadStatus
 from ....rules.hosting._grants import LIVE_FEATURE
 from ....rules.money._due import is_private
 from ....rules.status._states import RunState
-from ..page._parts import Item
+from ..page._parts import WorkloadRow
 from ..page._site import PageData, PageRequest
 
 _MAX_OTHERS = 50  # reservations that are searched for the network of a container
 
 
-def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
+def log_data(page: PageRequest, case: ReservationState, items: Sequence[WorkloadRow]) -> PageData:
     """Return the services with logs, and the links and commands for the chosen one. Only the customer gets any."""
     is_own = page.caller.role is Role.guest or 0 < page.caller.tid == case.reservation.customer_tid
     found = [each for each in items if each.kind == "container" and each.number not in case.removed]
@@ -53,7 +53,7 @@ def log_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     }
 
 
-def _write_command(page: PageRequest, case: Case, service: Item, pattern: str) -> PageData:
+def _write_command(page: PageRequest, case: ReservationState, service: WorkloadRow, pattern: str) -> PageData:
     """Return a command for a service. The users of a private farm have logged in, so names are enough for them."""
     has_names = case.terms.name and service.status.name and not read_successor_id(page.site.context, case)
     if is_private(case) and has_names:
@@ -68,12 +68,12 @@ def _read_keys(page: PageRequest, tid: int, node_id: str) -> dict[str, str]:
     return {"customer": context.users.keys_of([tid]).get(tid, ""), "node": (context.node_key_of(node_id) or b"").hex()}
 
 
-def _chosen(page: PageRequest, case: Case, logged: Sequence[Item]) -> Item:
+def _chosen(page: PageRequest, case: ReservationState, logged: Sequence[WorkloadRow]) -> WorkloadRow:
     """Return the service in the URL; else one that failed or exited lately, one with a web address, or the first."""
     asked = page.request.query_params.get("service")
     public = {each.workload_id for each in case.terms.sites}
 
-    def rank(item: Item) -> tuple[bool, ...]:
+    def rank(item: WorkloadRow) -> tuple[bool, ...]:
         has_exited = any(page.now - each.time < DAY and each.code is not None for each in item.uptime.exits)
         return (
             item.id == asked,
@@ -86,7 +86,7 @@ def _chosen(page: PageRequest, case: Case, logged: Sequence[Item]) -> Item:
     return max(logged, key=rank)
 
 
-def _origin(page: PageRequest, case: Case, container: Item) -> str:
+def _origin(page: PageRequest, case: ReservationState, container: WorkloadRow) -> str:
     """Return where a container's node serves logs, as ``http://10.20.1.1``; empty if it is in no network."""
     for connection in container.ref.container.network_connection[:1]:
         for data in _orders_on(page, case, container.node_id):
@@ -95,13 +95,13 @@ def _origin(page: PageRequest, case: Case, container: Item) -> str:
     return ""
 
 
-def _has_begun(case: Case, status: WorkloadStatus) -> bool:
+def _has_begun(case: ReservationState, status: WorkloadStatus) -> bool:
     has_run = status.revision > 1 and (status.workload_id, status.node_id) in case.results()  # in an earlier version
     is_starting = status.status == "pending" and bool(status.message or has_run) and case.state is NextAction.deploy
     return is_starting or status.status in ("ok", "error")
 
 
-def _orders_on(page: PageRequest, case: Case, node_id: str) -> Iterator[Data]:
+def _orders_on(page: PageRequest, case: ReservationState, node_id: str) -> Iterator[Data]:
     """Yield the reservation, then its customer's others on the same node, as one of them can own the network."""
     yield case.reservation.data_reservation
     wanted = Filter(node_id=node_id, states=(int(NextAction.deploy),), customer_tid=case.reservation.customer_tid)

@@ -8,7 +8,7 @@ from ....client.status._updates import advise_on_updates
 from ....common.words import DAY, as_sentence, count, date
 from ....engine import Role, sees_secrets
 from ....engine.transactions._relatives import read_successor_id
-from ....rules import SIGNING, Case, NextAction, Purpose
+from ....rules import SIGNING, NextAction, Purpose, ReservationState
 from ....rules.reservation._options import has_exited
 from ....rules.reservation._partial_ends import has_only_gateways_left
 from ....rules.reservation._suspensions import (
@@ -23,7 +23,7 @@ from ..page._history import lines_of, merged_lines, read_history
 from ..page._labels import title_of
 from ..page._money import costs_nothing, once_accepted, without_proposal
 from ..page._namesakes import describe_twin, find_namesakes
-from ..page._parts import Item, items_of, part_data
+from ..page._parts import WorkloadRow, items_of, part_data
 from ..page._pools import describe_usage
 from ..page._signatures import describe_deletion, signatures_wanted, signings_of
 from ..page._site import REVISING, PageData, PageRequest, sign_path, task_path
@@ -100,7 +100,7 @@ def app_page(page: PageRequest) -> PageData:
     }
 
 
-def _list_refunded(page: PageRequest, case: Case) -> list[str]:
+def _list_refunded(page: PageRequest, case: ReservationState) -> list[str]:
     """Return what each farmer has to pay back if the signers delete an app now."""
     owed = rules.refunds_of(case)
     deleted = rules.as_deleted(case, page.deadline_time, by_operator=False)
@@ -108,7 +108,7 @@ def _list_refunded(page: PageRequest, case: Case) -> list[str]:
     return list(filter(None, (rules.describe_debt(new, farmer) for farmer in case.farmers)))
 
 
-def _describe_backups(page: PageRequest, case: Case) -> PageData:
+def _describe_backups(page: PageRequest, case: ReservationState) -> PageData:
     """Return the line about the last backup, and which app this is if two share a name."""
     backup = rules.build_backup_status(case, page.deadline_time)
     data = case.reservation.data_reservation
@@ -147,7 +147,7 @@ def _quoted(message: str) -> tuple[str, list[str]]:
     return first, more + logs
 
 
-def _notices(page: PageRequest, case: Case, items: Sequence[Item]) -> Iterator[PageData]:
+def _notices(page: PageRequest, case: ReservationState, items: Sequence[WorkloadRow]) -> Iterator[PageData]:
     """Yield the notices at the top: what the app waits for, why it ended, or what is wrong."""
     if case.state in SIGNING:
         left = page.left(rules.next_deadline(case))
@@ -164,7 +164,7 @@ def _notices(page: PageRequest, case: Case, items: Sequence[Item]) -> Iterator[P
         yield from _while_running(page, case, items)
 
 
-def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iterator[PageData]:
+def _while_running(page: PageRequest, case: ReservationState, items: Sequence[WorkloadRow]) -> Iterator[PageData]:
     for node_id, state in {each.node_id: each.state for each in items if each.state.kind in OF_NODE}.items():
         lost = "Nobody waits for it any more. If it comes back, it goes on."
         note = lost if state.kind is RunState.LOST else "What runs on it may have stopped."
@@ -181,7 +181,7 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
         kept = "Data and price stay" if page.shows_money else "Its data stays"
         note = f"{kept}. To run again: Start…, or workloadmanager start {case.reservation.id}"
         yield _notice(f"Stopped: {', '.join(stopped)}", note)
-    for tid, at in case.terms.stopped.items():
+    for tid, at in case.terms.stop_times.items():
         suspension = case.terms.find_suspension(tid)
         note = f"It was suspended: {suspension.reason}" if suspension else f"It ran until {date(at)}."
         yield _notice(f"The part at {page.person(tid)} has ended", note)
@@ -191,7 +191,7 @@ def _while_running(page: PageRequest, case: Case, items: Sequence[Item]) -> Iter
     yield from _describe_expiry(page, case)
 
 
-def _describe_expiry(page: PageRequest, case: Case) -> Iterator[PageData]:
+def _describe_expiry(page: PageRequest, case: ReservationState) -> Iterator[PageData]:
     """Yield what follows now that the end of an app, or of a part, has passed."""
     end = decide_end(case)
     has_passed = end.paid_until <= page.deadline_time
@@ -211,11 +211,11 @@ def _describe_expiry(page: PageRequest, case: Case) -> Iterator[PageData]:
         yield _notice("Its end has passed", f"Without {awaited}, it {fate} in {page.left(end.stops)}.", is_bad=True)
 
 
-def _describe_suspensions(page: PageRequest, case: Case) -> Iterator[PageData]:
+def _describe_suspensions(page: PageRequest, case: ReservationState) -> Iterator[PageData]:
     """Yield who has suspended an app, why, and what its customer can do."""
     notes = {}  # by headline, as the operator suspends all parts at once
     for suspension in list_open_suspensions(case):
-        erased = date(case.terms.kept[suspension.farmer])
+        erased = date(case.terms.kept_until[suspension.farmer])
         if is_wholly_suspended(case):
             what = "It"
             fate = f"Its data is erased {erased}. Until then it can be exported, or moved once backups are on."
@@ -236,14 +236,14 @@ def _machines(names: Sequence[str]) -> str:
     return f"the node {names[0]}" if len(names) == 1 else count(len(names), "node")
 
 
-def _what_is_left(page: PageRequest, items: Sequence[Item]) -> str:
+def _what_is_left(page: PageRequest, items: Sequence[WorkloadRow]) -> str:
     """Describe what may remain of a deleted reservation on lost nodes."""
     if lost := dict.fromkeys(page.node(each.node_id) for each in items if each.status.status == "lost"):
         return f"Its data may still be on nodes that were marked as lost: {', '.join(lost)}."
     return "Nothing of it is left on any node."
 
 
-def _may(page: PageRequest, case: Case) -> PageData:
+def _may(page: PageRequest, case: ReservationState) -> PageData:
     """Return which buttons the user gets. A guest gets all whose action a key in the browser can sign."""
     tid = page.caller.tid
     number = case.reservation.id
@@ -270,21 +270,21 @@ def _may(page: PageRequest, case: Case) -> PageData:
     }
 
 
-def _find_actions(case: Case, items: Sequence[Item]) -> PageData:
+def _find_actions(case: ReservationState, items: Sequence[WorkloadRow]) -> PageData:
     """Return whether an app has services to stop, and to start. Those of a move wait for their data."""
     states = {item.state.kind for item in items if item.ref.is_service and not case.is_preloading}
     has_stopped = RunState.STOPPED in states or any(has_exited(result.data_json) for result in case.reservation.results)
     return {"has_running": bool(states - {RunState.STOPPED, RunState.ENDED}), "has_stopped": has_stopped}
 
 
-def _takes_changes(page: PageRequest, case: Case) -> bool:
+def _takes_changes(page: PageRequest, case: ReservationState) -> bool:
     if case.has_expired:
         return False
     offers = page.site.context.nodes.availability_of({each.node_id for each in case.placements})
     return any("change" in each.features for each in offers.values())
 
 
-def _buttons(page: PageRequest, case: Case, asked: Sequence[tuple[int, Purpose]]) -> PageData:
+def _buttons(page: PageRequest, case: ReservationState, asked: Sequence[tuple[int, Purpose]]) -> PageData:
     """Return which of the missing signatures the user can give, and whether she can remind the other signers."""
     caller = page.caller
     own = [each for each in asked if caller.role is Role.guest or caller.tid == each[0]]

@@ -4,13 +4,25 @@ from collections.abc import Sequence
 
 from .... import rules
 from ....engine import Role, payments_for
-from ....rules import SIGNING, Acceptance, Bill, Case, NextAction, Payment, PaymentState, Purpose, Refund
+from ....rules import (
+    SIGNING,
+    AutoAcceptance,
+    Bill,
+    NextAction,
+    Payment,
+    PaymentState,
+    Purpose,
+    Refund,
+    ReservationState,
+)
 from ..page._farm_access import contact_of
 from ..page._money import PAID_DAYS, amount_of, costs_nothing, key_of, monthly_price, parts_of, sum_of
 from ..page._site import PageData, PageRequest, sign_path
 
 
-def payment_data(page: PageRequest, case: Case, ahead: Case, most: int | None = None) -> PageData:
+def payment_data(
+    page: PageRequest, case: ReservationState, ahead: ReservationState, most: int | None = None
+) -> PageData:
     """Return the payments, the refunds, and a sentence about a price that is not due yet.
 
     ``ahead`` is the result of `once_accepted`. With ``most``, payments before that many are left out if settled.
@@ -62,7 +74,7 @@ def _is_open(bill: Bill, refunds: Sequence[Refund]) -> bool:
     return (period.farmer, period.number, period.revision) in map(key_of, refunds)
 
 
-def _row(page: PageRequest, case: Case, payment: Payment) -> PageData:
+def _row(page: PageRequest, case: ReservationState, payment: Payment) -> PageData:
     """Return the row of a payment. ``is_asked`` is whether the customer should pay it now."""
     key = (payment.farmer_tid, payment.number)
     state = payment.state
@@ -91,7 +103,7 @@ def _row(page: PageRequest, case: Case, payment: Payment) -> PageData:
     }
 
 
-def _acceptances(case: Case, revision: int) -> Sequence[Acceptance]:
+def _acceptances(case: ReservationState, revision: int) -> Sequence[AutoAcceptance]:
     """Return the acceptances by rule of a revision; for 0, those of the order and its extensions."""
     if not revision:
         return case.terms.accepted
@@ -99,7 +111,7 @@ def _acceptances(case: Case, revision: int) -> Sequence[Acceptance]:
     return growth.accepted if growth else ()
 
 
-def _confirm_path(page: PageRequest, case: Case, payment: Payment) -> str:
+def _confirm_path(page: PageRequest, case: ReservationState, payment: Payment) -> str:
     """Return the page on which the farmer confirms a payment on credit; empty for other users."""
     purpose = Purpose.extend_paid if payment.number else Purpose.farmer
     tid = payment.farmer_tid

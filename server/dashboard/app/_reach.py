@@ -5,14 +5,14 @@ from collections.abc import Sequence
 from .... import rules
 from ....drafts import look_up_image
 from ....engine import sees_secrets
-from ....engine.transactions._entrances import find_host, read_entrances_of
+from ....engine.transactions._endpoints import find_host, read_entrances_of
 from ....engine.transactions._status import read_running_options
-from ....rules import Case
-from ..page._parts import Item
+from ....rules import ReservationState
+from ..page._parts import WorkloadRow
 from ..page._site import PageData, PageRequest
 
 
-def reach_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
+def reach_data(page: PageRequest, case: ReservationState, items: Sequence[WorkloadRow]) -> PageData:
     """Return the ways into an app, and what it shares. Only parties see ports, networks, folders and databases."""
     context = page.site.context
     statuses = [item.status for item in items]
@@ -34,7 +34,7 @@ def reach_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData
     }
 
 
-def _describe_database(item: Item) -> str:
+def _describe_database(item: WorkloadRow) -> str:
     """Return how other services reach a database; empty for anything else."""
     if item.kind == "zdb":
         return f"{item.status.address}, namespace {item.id}"

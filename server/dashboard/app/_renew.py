@@ -9,7 +9,7 @@ from ....common.words import as_sentence, date
 from ....engine import Role
 from ....engine.balances._forecast import explain_needs
 from ....errors import InputError
-from ....rules import Case, NextAction, Purpose
+from ....rules import NextAction, Purpose, ReservationState
 from ....rules.lifecycle import _renewing as renewing
 from ..page._money import monthly_price
 from ..page._sign_summary import heading, keep_in_mind, signing, summary_of
@@ -64,7 +64,9 @@ def renew_page(page: PageRequest) -> PageData:
     }
 
 
-def _list_terms(page: PageRequest, after: Case, tid: int, until: int) -> Iterator[tuple[str, Iterable[str]]]:
+def _list_terms(
+    page: PageRequest, after: ReservationState, tid: int, until: int
+) -> Iterator[tuple[str, Iterable[str]]]:
     """Yield the summary rows about time and money. ``after`` is the reservation with this signature."""
     if not until and tid == after.reservation.customer_tid:
         yield "Afterwards", [f"It ends {date(after.ends)}. Then {describe_grace(after)}."]
@@ -88,7 +90,7 @@ def _write_command(reservation_id: int, until: int) -> str:
     return command
 
 
-def renewal_data(page: PageRequest, case: Case) -> PageData:
+def renewal_data(page: PageRequest, case: ReservationState) -> PageData:
     """Return the line about the renewals of an app, and whether the user can sign or decline them."""
     is_signer = page.caller.role is Role.guest or page.caller.tid in rules.signers_of(case, Purpose.renew)
     until = renewing.get_agreed_end(case, case.reservation.customer_tid)
@@ -106,5 +108,5 @@ def renewal_data(page: PageRequest, case: Case) -> PageData:
     return {"renewal": line, "may_renew": is_signer, "may_decline_renewals": may_decline}
 
 
-def _ends_soon(page: PageRequest, case: Case) -> bool:
+def _ends_soon(page: PageRequest, case: ReservationState) -> bool:
     return case.ends <= page.deadline_time + renewing.PERIOD

@@ -8,7 +8,7 @@ from ....apps._guards import warn_of_deleted_backups, warn_of_unsaved_data
 from ....client.status._wal import warn_of_shared_logs
 from ....common.words import DAY, date
 from ....errors import Conflict, InputError
-from ....rules import PURPOSE_OF, Answer, Answered, Case, Purpose
+from ....rules import PURPOSE_OF, Answered, Approval, Purpose, ReservationState
 from ..change._review import revision_page
 from ..page._labels import line_of
 from ..page._money import (
@@ -109,11 +109,11 @@ def sign_page(page: PageRequest) -> PageData:
     }
 
 
-def _has_open_request(case: Case) -> bool:
+def _has_open_request(case: ReservationState) -> bool:
     return any(request.until > case.ends for request in case.terms.requests[-1:])
 
 
-def _warn_of_replacement(page: PageRequest, case: Case) -> Iterator[str]:
+def _warn_of_replacement(page: PageRequest, case: ReservationState) -> Iterator[str]:
     """Yield what a customer has to know before she signs a request, while her last one is not answered."""
     if not _has_open_request(case):
         return
@@ -125,12 +125,12 @@ def _warn_of_replacement(page: PageRequest, case: Case) -> Iterator[str]:
         yield f"{paid}, do not sign: your payment would not count. Wait until the farmer has confirmed it."
 
 
-def _warn_of_dropped_revision(case: Case, after: Case) -> Iterator[str]:
+def _warn_of_dropped_revision(case: ReservationState, after: ReservationState) -> Iterator[str]:
     if case.proposal and not after.proposal:
         yield f"It drops revision {case.proposal.number}, which still waits. If you have paid for that, do not sign."
 
 
-def _write_command(case: Case, purpose: Purpose, tid: int, number: int, until: int) -> str:
+def _write_command(case: ReservationState, purpose: Purpose, tid: int, number: int, until: int) -> str:
     """Return the arguments of the equivalent command. They name the request, as the customer could replace it."""
     reservation_id = case.reservation.id
     if purpose is Purpose.delete:
@@ -151,7 +151,7 @@ def _write_command(case: Case, purpose: Purpose, tid: int, number: int, until: i
 
 
 def _terms(
-    page: PageRequest, after: Case, purpose: Purpose, tid: int, number: int
+    page: PageRequest, after: ReservationState, purpose: Purpose, tid: int, number: int
 ) -> Iterator[tuple[str, Iterable[str]]]:
     """Yield the summary rows about time and money. ``after`` is the reservation with this signature."""
     case = page.case
@@ -181,7 +181,7 @@ def _replaced(page: PageRequest, tid: int) -> list[str]:
     ]
 
 
-def _purpose(page: PageRequest, case: Case) -> Purpose:
+def _purpose(page: PageRequest, case: ReservationState) -> Purpose:
     """Return what is signed on this page.
 
     Raises:
@@ -197,7 +197,7 @@ def _purpose(page: PageRequest, case: Case) -> Purpose:
     return Purpose(word)
 
 
-def _asked(page: PageRequest, case: Case, purpose: Purpose) -> tuple[int, Case]:
+def _asked(page: PageRequest, case: ReservationState, purpose: Purpose) -> tuple[int, ReservationState]:
     """Return who signs on this page, and the reservation as it is with this signature.
 
     Raises:
@@ -212,7 +212,7 @@ def _asked(page: PageRequest, case: Case, purpose: Purpose) -> tuple[int, Case]:
     tid = page.number("as") or (page.caller.tid if page.caller.tid in asked else next(iter(asked), 0))
     try:
         if purpose is Purpose.extend_paid and 0 < (number := page.number("request")) < len(case.terms.requests):
-            answered = Answered(purpose, Answer(tid, number, "?", now), case.terms.requests[number - 1].until)
+            answered = Answered(purpose, Approval(tid, number, "?", now), case.terms.requests[number - 1].until)
             after = rules.apply(case, answered, now).case
         else:
             after = rules.with_signature(case, purpose, tid, now, until=page.number("until")) if tid else case

@@ -5,14 +5,14 @@ from collections.abc import Iterator
 from .... import rules
 from ....common.words import as_sentence, date
 from ....errors import Conflict, InputError, PermissionDenied
-from ....rules import Case, NextAction, Purpose
+from ....rules import NextAction, Purpose, ReservationState
 from ....rules.lifecycle._events import Resumed, Suspended
 from ....rules.reservation._suspensions import count_suspensions, list_open_suspensions
 from ..page._sign_summary import heading, signing, summary_of
 from ..page._site import PageData, PageRequest, Redirect
 
 
-def find_suspension_buttons(page: PageRequest, case: Case) -> PageData:
+def find_suspension_buttons(page: PageRequest, case: ReservationState) -> PageData:
     """Return whether the user can suspend an app, and whether she can resume it."""
     farmers = case.running_farmers() if case.state is NextAction.deploy else []
     suspensions = list_open_suspensions(case)
@@ -95,7 +95,7 @@ def _make_event(page: PageRequest, purpose: Purpose, tid: int) -> Suspended | Re
     return Suspended(tid, latest + 1, "", page.now, offers)
 
 
-def _describe_outcome(page: PageRequest, after: Case, purpose: Purpose, tid: int) -> Iterator[str]:
+def _describe_outcome(page: PageRequest, after: ReservationState, purpose: Purpose, tid: int) -> Iterator[str]:
     """Yield what happens to the app and to the money. ``after`` is the suspended or resumed app."""
     if purpose is Purpose.resume:
         end = after.end_of(tid) if tid else after.ends

@@ -7,7 +7,7 @@ from ....apps import find_earlier_images
 from ....drafts.building._names import read_fingerprint
 from ....engine import sees_secrets
 from ....models.replies import Revision
-from ....rules import SIGNING, Case, NextAction, PaymentState, Proposal, Purpose
+from ....rules import SIGNING, NextAction, PaymentState, PendingRevision, Purpose, ReservationState
 from ....rules.money._due import is_private
 from ....rules.status._states import RunState
 from ..change._diff import in_short, losses_of
@@ -15,7 +15,7 @@ from ..change._review import text_of
 from ..page._draft_manager import calls_of
 from ..page._labels import as_typed
 from ..page._money import payments_in, sum_of
-from ..page._parts import Item
+from ..page._parts import WorkloadRow
 from ..page._site import PageData, PageRequest, sign_path
 from ..page._state import OF_NODE
 from ._rollbacks import find_rollbacks
@@ -25,7 +25,9 @@ _OUTCOMES = {"waiting": "waits", "starting": "is starting", "unfinished": "did n
 _BAD = ("declined", "reverted", "failed")
 
 
-def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[Item]) -> PageData:
+def revision_data(
+    page: PageRequest, case: ReservationState, ahead: ReservationState, items: Sequence[WorkloadRow]
+) -> PageData:
     """Return the pending revision, and all revisions, newest first. Only parties see what they change.
 
     ``ahead`` is the result of `once_accepted`.
@@ -61,11 +63,11 @@ def revision_data(page: PageRequest, case: Case, ahead: Case, items: Sequence[It
     }
 
 
-def _is_built(item: Item) -> bool:
+def _is_built(item: WorkloadRow) -> bool:
     return item.ref.is_service and bool(read_fingerprint(item.ref.container.flist))
 
 
-def _find_deploy_time(revisions: Sequence[Revision], service: Item) -> int:
+def _find_deploy_time(revisions: Sequence[Revision], service: WorkloadRow) -> int:
     """Return when a service got its present image."""
     for revision in reversed(revisions):
         steps = [step for step in revision.plan if step.workload_id == service.number]
@@ -74,7 +76,9 @@ def _find_deploy_time(revisions: Sequence[Revision], service: Item) -> int:
     return revisions[0].epoch
 
 
-def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, is_party: bool) -> PageData:
+def _waiting(
+    page: PageRequest, case: ReservationState, ahead: ReservationState, proposal: PendingRevision, *, is_party: bool
+) -> PageData:
     """Return what a revision waits for, what it does, and what it costs."""
     payments = payments_in(page, ahead, 0, revision=proposal.number)
     tid = page.caller.tid
@@ -97,7 +101,9 @@ def _waiting(page: PageRequest, case: Case, ahead: Case, proposal: Proposal, *, 
     }
 
 
-def _listed(page: PageRequest, case: Case, revision: Revision, runs: int, rollbacks: Mapping[int, int]) -> PageData:
+def _listed(
+    page: PageRequest, case: ReservationState, revision: Revision, runs: int, rollbacks: Mapping[int, int]
+) -> PageData:
     """Return a revision for the list. ``runs`` is the number of the one that runs."""
     outcome = revision.outcome
     if outcome == "failed" and revision.number == runs and page.states(case).app is RunState.RECOVERING:

@@ -9,7 +9,7 @@ from ....client.status._updates import find_way_back
 from ....common.words import format_bytes
 from ....engine import sees_secrets
 from ....errors import Conflict, InputError, PermissionDenied, WorkloadManagerError
-from ....rules import BackupStatus, Case, NextAction, Snapshot
+from ....rules import BackupStatus, NextAction, ReservationState, Snapshot
 from ....rules.reservation._backups import find_last_sound
 from ....rules.reservation._suspensions import is_wholly_suspended
 from ..change._page import about, changeable, make_planner, may_change
@@ -69,13 +69,13 @@ def describe_refusal(error: WorkloadManagerError) -> str:
     return " ".join(sentence_of(problem) for problem in error.problems)
 
 
-def _find_default(case: Case, backup: BackupStatus) -> str:
+def _find_default(case: ReservationState, backup: BackupStatus) -> str:
     """Return the id of the snapshot that a bare ``restore`` takes."""
     sound = find_last_sound(backup.snapshots)
     return find_way_back(rules.statuses_of(case), case.reservation.results) or (sound.id if sound else "")
 
 
-def _get_settings(case: Case) -> rules.Backup | None:
+def _get_settings(case: ReservationState) -> rules.BackupOptions | None:
     return case.backup_options.backup if case.backup_options else None
 
 
@@ -90,7 +90,7 @@ def _explain_no_restore(planner: apps.Planner) -> str:
     return _OBSTACLES[obstacle] if obstacle else ""
 
 
-def _build_command(page: PageRequest, case: Case, obstacle: str) -> PageData:
+def _build_command(page: PageRequest, case: ReservationState, obstacle: str) -> PageData:
     """Return the command that restores an app as a new one. It has the id if the name can mean another app."""
     reservation = case.reservation
     name = "" if find_namesakes(page, case) else case.terms.name
@@ -100,7 +100,7 @@ def _build_command(page: PageRequest, case: Case, obstacle: str) -> PageData:
     return page.command(f"restore {name or reservation.id} {where}", reservation.customer_tid)
 
 
-def _describe_earlier(page: PageRequest, case: Case, backup: BackupStatus) -> PageData | None:
+def _describe_earlier(page: PageRequest, case: ReservationState, backup: BackupStatus) -> PageData | None:
     """Return the command that lists the snapshots in an app's other repositories, which need the customer's key."""
     if not (backup.earlier or case.terms.replaces):
         return None

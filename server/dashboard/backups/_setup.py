@@ -1,7 +1,7 @@
 """The form that turns backups on, or changes where they go and how often.
 
 ``backups.js`` derives the credentials of a new repository from the customer's key, and posts them with the form. They
-are sealed at once, and no page repeats them. A store has to get its login first, so then she signs twice.
+are sealed at once, and no page repeats them. A store has to get its login first, so that takes two signatures.
 """
 
 import re
@@ -12,7 +12,7 @@ from starlette.datastructures import QueryParams
 
 from .... import apps, drafts, rules
 from ....common.words import DAY, HOUR, count_seconds, span
-from ....drafts import Backups, BackupStore, Credentials, Destination, Repository
+from ....drafts import BackupConfig, BackupDestination, BackupStore, Credentials, Repository
 from ....errors import Conflict, InputError
 from ..change._page import about, changeable
 from ..change._review import own_review
@@ -61,7 +61,7 @@ class _SetupForm:
 
     Attributes:
         settings: those of the current revision; the defaults without a URL if backups are off.
-        stores: her stores, by their value in the field ``place``.
+        stores: the customer's stores, by their value in the field ``place``.
         values: the fields that a page may show again.
     """
 
@@ -70,7 +70,7 @@ class _SetupForm:
         self._planner = planner
         self._posted = page.form or QueryParams()
         options = page.case.backup_options
-        self.settings = options.backup if options and options.backup else rules.Backup(to="")
+        self.settings = options.backup if options and options.backup else rules.BackupOptions(to="")
         stores = drafts.list_stores(planner.manager, page.case.reservation.customer_tid)
         self.stores = {str(store.reservation.id): store for store in stores if store.reservation.id != planner.base.id}
         defaults = {
@@ -90,7 +90,7 @@ class _SetupForm:
         page = self._page
         store = self.stores.get(self.values["place"])
         repository = None if self.values["place"] == _SAME else self._make_repository(store)
-        backups = Backups(
+        backups = BackupConfig(
             repository,
             page.number("every", self._posted),
             page.number("pause", self._posted),
@@ -126,7 +126,7 @@ class _SetupForm:
             raise InputError("the password of the backups is missing; a browser makes it from your key")
         return destination.make_repository(name, credentials)
 
-    def _read_destination(self) -> Destination:
+    def _read_destination(self) -> BackupDestination:
         if self.values["place"] != _OWN_SERVER:
             raise InputError("choose where the backups go")
         try:

@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 from .... import rules
 from ....common.words import count_seconds, date
-from ....rules import Case, Proposal, Restore, WorkloadOptions
+from ....rules import PendingRevision, ReservationState, RestoreRequest, WorkloadOptions
 
 
-def describe_replacement(case: Case, proposal: Proposal) -> str:
+def describe_replacement(case: ReservationState, proposal: PendingRevision) -> str:
     """Return which snapshot replaces the data of an app; empty if a revision restores none."""
     restore = _find_restore(case, proposal)
     if restore is None:
@@ -19,7 +19,7 @@ def describe_replacement(case: Case, proposal: Proposal) -> str:
     return "Its volumes lose all that is on them, and get the content of a backup that is not in the list of this app."
 
 
-def describe_effects(case: Case, proposal: Proposal) -> Iterator[str]:
+def describe_effects(case: ReservationState, proposal: PendingRevision) -> Iterator[str]:
     """Yield what happens to the backups and the data of an app, once everybody has signed a revision."""
     before = case.backup_options
     after = _find_backup_options(proposal)
@@ -37,11 +37,11 @@ def describe_effects(case: Case, proposal: Proposal) -> Iterator[str]:
         yield f"Backups are kept for {after.backup.keep_days} days."
 
 
-def _find_backup_options(proposal: Proposal) -> WorkloadOptions | None:
+def _find_backup_options(proposal: PendingRevision) -> WorkloadOptions | None:
     return next((options for options in proposal.options if options.backup), None)
 
 
-def _find_restore(case: Case, proposal: Proposal) -> Restore | None:
+def _find_restore(case: ReservationState, proposal: PendingRevision) -> RestoreRequest | None:
     before = case.backup_options
     after = _find_backup_options(proposal)
     is_same_container = before and after and before.workload_id == after.workload_id

@@ -5,11 +5,11 @@ from collections import defaultdict
 from starlette.datastructures import QueryParams
 
 from .... import apps, drafts
-from ....drafts import Pasted, Project
+from ....drafts import PastedFile, Project
 from ....errors import Problem, WorkloadManagerError
 from ..order._form import at_line
 from ..order._secrets import VARIABLE, boxed, read_digest_key, with_secrets, without_secrets
-from ..order._variables import TYPE_PASSWORD, Variables
+from ..order._variables import TYPE_PASSWORD, VariableValues
 from ..page._labels import with_volume_names
 from ..page._site import PageData, PageRequest
 from ._page import about, changeable
@@ -48,10 +48,10 @@ class _FileForm:
         self._planner = planner
         self.given = given
         self.text = given.get("file", "")
-        self.variables = Variables(given)
+        self.variables = VariableValues(given)
         self.errors = defaultdict[str, str](str)
         self.questions = list[tuple[str, str, str]]()
-        self.pasted = Pasted(None, [], [])
+        self.pasted = PastedFile(None, [], [])
         if self.text.strip():
             deployed = drafts.read_deployed(planner.base.current, planner.base.reply.status.workloads)
             self.pasted = drafts.read_pasted(self.text, self.variables.values, deployed)

@@ -12,7 +12,7 @@ from ....engine import sees_secrets
 from ....engine.transactions._revisions import revisions_of
 from ....errors import Conflict, NotFound, PermissionDenied, WorkloadManagerError
 from ....models.documents import Data
-from ....rules import MAX_DEVICE_NAME, Case, NextAction
+from ....rules import MAX_DEVICE_NAME, NextAction, ReservationState
 from ....schema import to_dict
 from ..page._draft_manager import calls_of
 from ..page._hints import sentence_of
@@ -35,7 +35,7 @@ class ListedDevice(NamedTuple):
     waits: bool  # whether the revision that adds it waits for signatures
 
 
-def devices_of(page: PageRequest, case: Case) -> list[ListedDevice]:
+def devices_of(page: PageRequest, case: ReservationState) -> list[ListedDevice]:
     """Return the devices of an app, including those of a pending revision. Only its parties get any."""
     if not sees_secrets(page.caller, case):
         return []
@@ -53,18 +53,18 @@ def devices_of(page: PageRequest, case: Case) -> list[ListedDevice]:
     return list(found.values())
 
 
-def takes_devices(page: PageRequest, case: Case) -> bool:
+def takes_devices(page: PageRequest, case: ReservationState) -> bool:
     """Return whether a new device could reach a network of an app."""
     node_of = calls_of(page).directory.get_node
     return any(entrance_of(to_dict(network), node_of)[0] for network in case.reservation.data_reservation.networks)
 
 
-def _versions(case: Case) -> list[tuple[int, Data]]:
+def _versions(case: ReservationState) -> list[tuple[int, Data]]:
     waiting = [(case.proposal.number, case.proposal.data)] if case.proposal and case.state is NextAction.deploy else []
     return [(case.revision, case.reservation.data_reservation), *waiting]
 
 
-def _path(case: Case, public_key: str) -> str:
+def _path(case: ReservationState, public_key: str) -> str:
     return f"/reservations/{case.reservation.id}/device?key={quote(public_key, safe='')}"
 
 

@@ -9,10 +9,19 @@ from .... import rules
 from ....client.status._wal import list_log_losses
 from ....common.words import count, date
 from ....drafts import Device
-from ....drafts.revisions._data_plan import DataChange, Revising, plan_data
+from ....drafts.revisions._data_plan import DataChange, RevisionComparison, plan_data
 from ....drafts.revisions._password_warnings import warn_of_passwords
 from ....errors import printable
-from ....rules import Case, Difference, Peer, Proposal, Resources, WorkloadKind, WorkloadOptions, WorkloadRef
+from ....rules import (
+    Peer,
+    PendingRevision,
+    ReservationState,
+    Resources,
+    WorkloadDiff,
+    WorkloadKind,
+    WorkloadOptions,
+    WorkloadRef,
+)
 from ....rules.reservation._reports import list_pooled_ids
 from ....schema import to_dict
 from ..page._labels import (
@@ -40,7 +49,7 @@ _UNSHOWN = {
 """The label and the text for fields whose values mean nothing to a reader."""
 
 
-class Row(NamedTuple):
+class DiffRow(NamedTuple):
     """One line of a field, before and after a revision."""
 
     label: str
@@ -55,16 +64,18 @@ class Row(NamedTuple):
         return f"{stem}:" if self.label == "image" and stem and self.before.rpartition(":")[0] == stem else ""
 
 
-class Change(NamedTuple):
+class PartDiff(NamedTuple):
     """What a revision does to one part of an app."""
 
     icon: str
     name: str
     effect: str  # as ``restarts``
-    rows: Sequence[Row]
+    rows: Sequence[DiffRow]
 
 
 class _Field(NamedTuple):
+    """A field of a workload that the review of a revision compares."""
+
     label: str
     lines: Sequence[str]
 
@@ -73,7 +84,7 @@ Devices = tuple[Sequence[Device], Sequence[Device]]
 """The devices before and after a revision."""
 
 
-def changes_in(case: Case, proposal: Proposal, devices: Devices, pools: set[str]) -> list[Change]:
+def changes_in(case: ReservationState, proposal: PendingRevision, devices: Devices, pools: set[str]) -> list[PartDiff]:
     """Return all that a revision changes, field by field. ``pools`` has the nodes where volumes have no limit."""
     before = _by_id(rules.workloads_of(case.reservation.data_reservation, case.options))
     after = _by_id(rules.workloads_of(proposal.data, proposal.options))
@@ -83,7 +94,7 @@ def changes_in(case: Case, proposal: Proposal, devices: Devices, pools: set[str]
         for name in (f"-{number}", rules.format_gwid(case.reservation.id, number))
     }
     failed = {each.workload_id for each in case.failed()}
-    changes = list[Change]()
+    changes = list[PartDiff]()
     for step in rules.plan_of(case, proposal):
         old = before.get(step.workload_id)
         new = after.get(step.workload_id)
@@ -98,19 +109,19 @@ def changes_in(case: Case, proposal: Proposal, devices: Devices, pools: set[str]
         else:
             shown = [each for field, each in was.items() if field in ("flist", "size")]
             shown = shown or [each for field, each in becomes.items() if field != "name"]
-            rows = [Row(label, after=line) for label, lines in shown for line in lines]
+            rows = [DiffRow(label, after=line) for label, lines in shown for line in lines]
             if step.kind == "volume" and pools.issuperset(step.node_ids):
-                rows = [Row("size", after="no limit")]
+                rows = [DiffRow("size", after="no limit")]
             effect = "is added" if new else "is removed"
-        changes.append(Change(step.kind, _part(case, step.kind, step.workload_id, step.name), effect, rows))
+        changes.append(PartDiff(step.kind, _part(case, step.kind, step.workload_id, step.name), effect, rows))
     described = [printable(each.description) for each in (case.reservation.data_reservation, proposal.data)]
     if described[0] != described[1]:
         old_lines, new_lines = ([text] if text else [] for text in described)
-        changes.append(Change("list", "Description", "", _compared("text", old_lines, new_lines)))
+        changes.append(PartDiff("list", "Description", "", _compared("text", old_lines, new_lines)))
     return changes
 
 
-def _describe_effect(step: Difference, new: WorkloadRef, *, has_failed: bool) -> str:
+def _describe_effect(step: WorkloadDiff, new: WorkloadRef, *, has_failed: bool) -> str:
     """Return what a container or a volume does when it changes."""
     if step.kind != "container":
         return "cannot shrink again" if "size" in step.fields else ""
@@ -120,17 +131,21 @@ def _describe_effect(step: Difference, new: WorkloadRef, *, has_failed: bool) ->
 
 
 def _network_changes(
-    case: Case, proposal: Proposal, step: Difference, versions: tuple[WorkloadRef, WorkloadRef], devices: Devices
-) -> Iterator[Change]:
+    case: ReservationState,
+    proposal: PendingRevision,
+    step: WorkloadDiff,
+    versions: tuple[WorkloadRef, WorkloadRef],
+    devices: Devices,
+) -> Iterator[PartDiff]:
     """Yield what changes about the web addresses, the devices and the other peers of a network."""
     sites = [
         {each for each in own if f"publish.{each.name}" in step.fields} for own in (case.terms.sites, proposal.sites)
     ]
     lines = [sorted(describe_site(case, each) for each in own) for own in sites]
     if lines[0] != lines[1]:
-        yield Change("network", _ADDRESSES, "", _compared("public at", *lines))
+        yield PartDiff("network", _ADDRESSES, "", _compared("public at", *lines))
     keys = [{each.public_key for each in own} for own in devices]
-    rows = list[Row]()
+    rows = list[DiffRow]()
     differing = list[Device]()
     for ref, own, others, note in zip(versions, devices, reversed(keys), ("removed", "added"), strict=True):
         for device, name in zip(own, device_names(own), strict=True):
@@ -138,20 +153,20 @@ def _network_changes(
             if peers and device.public_key not in others:
                 ranges = dict.fromkeys(text for each in peers for text in each.allowed_iprange)
                 rows += [
-                    Row("device", after=name, note=note),
-                    Row("its key", after=_key_for(device.public_key, ranges)),
+                    DiffRow("device", after=name, note=note),
+                    DiffRow("its key", after=_key_for(device.public_key, ranges)),
                 ]
                 differing.append(device)
     if rows:
-        yield Change("network", _DEVICES, "nothing restarts", rows)
+        yield PartDiff("network", _DEVICES, "nothing restarts", rows)
     was, becomes = (_other_peers(each, differing) for each in versions)
     rows = [
         row for label in becomes if was[label] != becomes[label] for row in _compared(label, was[label], becomes[label])
     ]
     if not (rows or differing) and any(field.startswith("peers.") for field in step.fields):
-        rows = [Row("peers", after=_HIDDEN)]
+        rows = [DiffRow("peers", after=_HIDDEN)]
     if rows:
-        yield Change("network", f"Network {printable(step.name)}", "", rows)
+        yield PartDiff("network", f"Network {printable(step.name)}", "", rows)
 
 
 def _peers(network: WorkloadRef) -> list[Peer]:
@@ -186,7 +201,9 @@ def device_names(devices: Sequence[Device]) -> list[str]:
     ]
 
 
-def what_stays(case: Case, proposal: Proposal, changes: Sequence[Change], *, shows_end: bool) -> str:
+def what_stays(
+    case: ReservationState, proposal: PendingRevision, changes: Sequence[PartDiff], *, shows_end: bool
+) -> str:
     """Return a sentence that lists what a revision does not change."""
     touched = {each.workload_id for each in rules.plan_of(case, proposal)}
     refs = [
@@ -207,13 +224,13 @@ def what_stays(case: Case, proposal: Proposal, changes: Sequence[Change], *, sho
     return f"The rest stays: {staying}."
 
 
-def name_of(case: Case, number: int) -> str:
+def name_of(case: ReservationState, number: int) -> str:
     """Return the display name of a workload: ``web``, ``disk data`` or ``service 7-4``."""
     kind = next(WorkloadKind(each.kind).name for each in case.placements if each.workload_id == number)
     return _part(case, kind, number, next((each.name for each in case.options if each.workload_id == number), ""))
 
 
-def _part(case: Case, kind: str, number: int, name: str) -> str:
+def _part(case: ReservationState, kind: str, number: int, name: str) -> str:
     if name and kind == "container":
         return printable(name)
     return f"{noun_of(kind)} {printable(name_disk(name)) or rules.format_gwid(case.reservation.id, number)}"
@@ -228,14 +245,16 @@ def in_short(kind: str, text: str, fields: Sequence[str] = ()) -> str:
     return what + colon + in_backup_words(details).replace("docker.io/library/", "")
 
 
-def describe_data(case: Case, proposal: Proposal, folders: Sequence[DataChange]) -> tuple[list[str], list[str]]:
+def describe_data(
+    case: ReservationState, proposal: PendingRevision, folders: Sequence[DataChange]
+) -> tuple[list[str], list[str]]:
     """Return a sentence for each folder that a revision takes out of sight, and the other remarks about data.
 
     ``folders`` is the plan of its draft, if it has one. That also knows what an older node does not move.
     """
     present = rules.workloads_of(case.reservation.data_reservation, case.options)
     before = [ref for ref in present if ref.workload_id not in case.removed]
-    revising = Revising(case.reservation, before, rules.workloads_of(proposal.data, proposal.options))
+    revising = RevisionComparison(case.reservation, before, rules.workloads_of(proposal.data, proposal.options))
     folders = folders or plan_data(revising)
     hidden = [with_volume_names(printable(str(folder))) for folder in folders if folder.is_hidden]
     noted = [folder for folder in folders if folder.fate in ("moved", "at risk", "discarded")]
@@ -243,7 +262,7 @@ def describe_data(case: Case, proposal: Proposal, folders: Sequence[DataChange])
     return hidden, [*remarks, *warn_of_passwords(revising)]
 
 
-def losses_of(case: Case, proposal: Proposal, text: str) -> list[str]:
+def losses_of(case: ReservationState, proposal: PendingRevision, text: str) -> list[str]:
     """Return the data that a revision with some signed text deletes, a line for each workload and each log."""
     sizes = {each.workload_id: each.size for each in case.reservation.data_reservation.volumes}
     folders = {each.workload_id: rules.report_of(result).own_data for each, result in case.reports()}
@@ -275,43 +294,47 @@ def _by_id(workloads: Sequence[WorkloadRef]) -> dict[int, WorkloadRef]:
     return {each.workload_id: each for each in workloads}
 
 
-def _label(case: Case, step: Difference) -> str:
+def _label(case: ReservationState, step: WorkloadDiff) -> str:
     gwid = rules.format_gwid(case.reservation.id, step.workload_id)
     return f"{gwid} ({printable(name_disk(step.name))})" if step.name else gwid
 
 
-def _name_of(case: Case, ref: WorkloadRef) -> str:
+def _name_of(case: ReservationState, ref: WorkloadRef) -> str:
     gwid = rules.format_gwid(case.reservation.id, ref.workload_id)
     return f"{gwid} ({name_disk(ref.options.name)})" if ref.options and ref.options.name else gwid
 
 
-def _compared(label: str, before: Sequence[str], after: Sequence[str]) -> list[Row]:
+def _compared(label: str, before: Sequence[str], after: Sequence[str]) -> list[DiffRow]:
     """Return rows for the lines that were added, removed or replaced; one row if only their order changed."""
     gone = [each for each in before if each not in after]
     new = [each for each in after if each not in before]
     if len(gone) == len(new) == 1:
-        return [Row(label, *gone, *new)]
-    rows = [Row(label, after=each, note="added") for each in new] + [Row(label, each, note="removed") for each in gone]
-    return rows or [Row(label, "; ".join(before), "; ".join(after))]
+        return [DiffRow(label, *gone, *new)]
+    rows = [DiffRow(label, after=each, note="added") for each in new] + [
+        DiffRow(label, each, note="removed") for each in gone
+    ]
+    return rows or [DiffRow(label, "; ".join(before), "; ".join(after))]
 
 
-def _differing(field: str, was: _Field | None, becomes: _Field | None, old: WorkloadRef, new: WorkloadRef) -> list[Row]:
+def _differing(
+    field: str, was: _Field | None, becomes: _Field | None, old: WorkloadRef, new: WorkloadRef
+) -> list[DiffRow]:
     """Return the rows of a changed field. There is at least one, even if both values are displayed alike."""
     if field in _UNSHOWN:
-        return [Row(_UNSHOWN[field][0], after=_UNSHOWN[field][1])]
+        return [DiffRow(_UNSHOWN[field][0], after=_UNSHOWN[field][1])]
     before = was.lines if was else ()
     after = becomes.lines if becomes else ()
     label = (becomes or was or _Field(field.replace("_", " "), ())).label
     if field == "restore":
         is_new = rules.find_new_restore(old.options, new.options)
-        return [Row(label, after=after[0] if is_new else "no new one: the data stays as it is")]
+        return [DiffRow(label, after=after[0] if is_new else "no new one: the data stays as it is")]
     if before != after:
         return _compared(label, before, after)
     if field == "sealed":
-        return [Row(label, after=each, note="changed") for each in _other_secrets(old, new) or after]
+        return [DiffRow(label, after=each, note="changed") for each in _other_secrets(old, new) or after]
     if field.startswith("secret_environment."):
-        return [Row(label, after=after[0], note="changed")]
-    return [Row(label, after=each) for each in (*after, _HIDDEN)]
+        return [DiffRow(label, after=after[0], note="changed")]
+    return [DiffRow(label, after=each) for each in (*after, _HIDDEN)]
 
 
 def _other_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
@@ -324,7 +347,7 @@ def _other_secrets(old: WorkloadRef, new: WorkloadRef) -> list[str]:
 
 
 def _fields_of(ref: WorkloadRef, disks: dict[str, str]) -> dict[str, _Field]:
-    """Return the fields of a workload that are set, by the names that `Difference.fields` has."""
+    """Return the fields of a workload that are set, by the names that `WorkloadDiff.fields` has."""
     options = ref.options or WorkloadOptions()
     fields: list[tuple[str, str, Sequence[str]]] = [("name", "name", [options.name] if options.name else [])]
     if ref.kind is WorkloadKind.container:

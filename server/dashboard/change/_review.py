@@ -12,7 +12,17 @@ from ....drafts.backups._ways_back import iter_way_back_remarks
 from ....drafts.revisions._data_plan import DataChange
 from ....engine import sees_secrets
 from ....errors import Conflict, WorkloadManagerError
-from ....rules import Answer, Case, Growth, NextAction, PaymentState, Proposal, Purpose, Resources, RevisionAnswered
+from ....rules import (
+    Approval,
+    CapacityIncrease,
+    NextAction,
+    PaymentState,
+    PendingRevision,
+    Purpose,
+    ReservationState,
+    Resources,
+    RevisionAnswered,
+)
 from ....rules.money._due import is_private
 from ..page._draft_manager import calls_of
 from ..page._hints import word_remark
@@ -31,7 +41,7 @@ from ..page._pools import select_pools
 from ..page._sign_summary import signing
 from ..page._site import PageData, PageRequest, Redirect, sign_path
 from ._backups import describe_effects, describe_replacement
-from ._diff import Change, Row, changes_in, describe_data, describe_resources, losses_of, name_of, what_stays
+from ._diff import DiffRow, PartDiff, changes_in, describe_data, describe_resources, losses_of, name_of, what_stays
 
 _QUESTIONS = {
     Purpose.change: ("Do you agree to this change?", "Agree"),
@@ -65,7 +75,9 @@ def own_review(
     now = page.deadline_time
     tid = case.reservation.customer_tid
     data = drafts.data_in(calls_of(page), text)
-    proposal = Proposal(number, rules.digest_of(text), now, data, rules.options_of(text), sites=rules.sites_of(text))
+    proposal = PendingRevision(
+        number, rules.digest_of(text), now, data, rules.options_of(text), sites=rules.sites_of(text)
+    )
     known = page.site.context.parties((), {placement.node_id for placement in case.placements})
     ahead = rules.apply(case, rules.Proposed(proposal, change.present.base, known.tariffs, known.free_nodes), now).case
     unpaid = " Do not pay for that one." if case.growth else ""
@@ -139,11 +151,11 @@ def revision_page(page: PageRequest, purpose: Purpose) -> PageData:
 
 def _review(
     page: PageRequest,
-    ahead: Case,
+    ahead: ReservationState,
     number: int,
     who: tuple[Purpose, int],
     text: str,
-    shown: Proposal | None,
+    shown: PendingRevision | None,
     folders: Sequence[DataChange] = (),
 ) -> PageData:
     """Return the data that all reviews share.
@@ -186,11 +198,11 @@ def _review(
     }
 
 
-def _growth(case: Case, number: int) -> Growth | None:
+def _growth(case: ReservationState, number: int) -> CapacityIncrease | None:
     return next((each for each in rules.get_changes(case).growths if each.revision == number), None)
 
 
-def _asked(page: PageRequest, case: Case, purpose: Purpose) -> tuple[int, int, Case]:
+def _asked(page: PageRequest, case: ReservationState, purpose: Purpose) -> tuple[int, int, ReservationState]:
     """Return who signs on this page, which revision, and the reservation as it is with this signature."""
     reservation_id = case.reservation.id
     now = page.deadline_time
@@ -204,7 +216,7 @@ def _asked(page: PageRequest, case: Case, purpose: Purpose) -> tuple[int, int, C
     if not (tid and number):
         raise done
     try:
-        after = rules.apply(case, RevisionAnswered(purpose, Answer(tid, number, "?", now)), now).case
+        after = rules.apply(case, RevisionAnswered(purpose, Approval(tid, number, "?", now)), now).case
     except Conflict as error:
         raise done from error
     if after is case:
@@ -215,13 +227,13 @@ def _asked(page: PageRequest, case: Case, purpose: Purpose) -> tuple[int, int, C
     return tid, number, after
 
 
-def _is_accepted(case: Case, purpose: Purpose, tid: int) -> bool:
+def _is_accepted(case: ReservationState, purpose: Purpose, tid: int) -> bool:
     """Return whether a farmer's rule has accepted the pending revision."""
     accepted = case.growth.accepted if case.growth and purpose is Purpose.change_paid else ()
     return any(each.tid == tid for each in accepted)
 
 
-def text_of(page: PageRequest, case: Case, number: int) -> str:
+def text_of(page: PageRequest, case: ReservationState, number: int) -> str:
     """Return the text of a revision; empty for users who are not a party."""
     if not sees_secrets(page.caller, case):
         return ""
@@ -230,16 +242,18 @@ def text_of(page: PageRequest, case: Case, number: int) -> str:
     return page.calls.reservation_revisions(reservation_id=case.reservation.id, number=number).revisions[0].json
 
 
-def _added_resources(page: PageRequest, growth: Growth, farmer: int) -> Iterator[Change]:
+def _added_resources(page: PageRequest, growth: CapacityIncrease, farmer: int) -> Iterator[PartDiff]:
     """Yield the added resources of each node. A farmer gets only her nodes, with their new published names."""
     case = page.case
     sites = case.proposal.sites if farmer and case.proposal and case.proposal.number == growth.revision else ()
     for node_id, share in growth.shares.items():
         if farmer in (0, case.owner_of(node_id)):
             names = [each.name for each in sites if each.node_id == node_id and each not in case.terms.sites]
-            rows = [Row("capacity", after=describe_resources(Resources.of(share.resources), share.names), note="added")]
-            rows += [Row("public at", after=f"https://{name}", note="added") for name in names]
-            yield Change("node", f"Node {page.node(node_id)}", "", rows)
+            rows = [
+                DiffRow("capacity", after=describe_resources(Resources.of(share.resources), share.names), note="added")
+            ]
+            rows += [DiffRow("public at", after=f"https://{name}", note="added") for name in names]
+            yield PartDiff("node", f"Node {page.node(node_id)}", "", rows)
 
 
 def _name_twin(page: PageRequest) -> list[str]:
@@ -259,7 +273,7 @@ def _remarks(page: PageRequest, purpose: Purpose, number: int) -> list[str]:
     return []
 
 
-def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) -> Iterator[str]:
+def _afterwards(case: ReservationState, proposal: PendingRevision, *, is_rollback: bool = False) -> Iterator[str]:
     """Yield what happens once everybody has signed a revision."""
     plan = rules.plan_of(case, proposal)
     idle = {failure.workload_id for failure in case.failed()}
@@ -295,7 +309,7 @@ def _afterwards(case: Case, proposal: Proposal, *, is_rollback: bool = False) ->
         yield "No service restarts." if plan else "Everything runs on as it is."
 
 
-def _too_late(page: PageRequest, growth: Growth | None, tid: int) -> Iterator[str]:
+def _too_late(page: PageRequest, growth: CapacityIncrease | None, tid: int) -> Iterator[str]:
     """Yield the effect of confirming a payment that no revision waits for."""
     if growth and (growth.since or growth is page.case.growth) and any(each.tid == tid for each in growth.accepted):
         yield describe_late_confirmation(payments_in(page, page.case, 0, tid, growth.revision)) or "Nothing changes."
@@ -322,7 +336,9 @@ class _Signer(NamedTuple):
     when: str
 
 
-def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, farmer: int) -> _Cost:
+def _price_of(
+    page: PageRequest, ahead: ReservationState, growth: CapacityIncrease | None, tid: int, farmer: int
+) -> _Cost:
     """Return the amount due and the new price. A farmer gets only her share."""
     if is_private(ahead) and not (growth and growth.prices):
         return _Cost([], [])
@@ -359,12 +375,12 @@ def _price_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, f
     return _Cost(amounts, [" ".join((f"For the added {added}, over the remaining {times}.", *later)), *details])
 
 
-def _signed(page: PageRequest, case: Case, purpose: Purpose, tid: int, number: int) -> Case:
+def _signed(page: PageRequest, case: ReservationState, purpose: Purpose, tid: int, number: int) -> ReservationState:
     now = page.deadline_time
-    return rules.apply(case, RevisionAnswered(purpose, Answer(tid, number, "?", now)), now).case
+    return rules.apply(case, RevisionAnswered(purpose, Approval(tid, number, "?", now)), now).case
 
 
-def _new_price(page: PageRequest, ahead: Case, farmer: int) -> list[str]:
+def _new_price(page: PageRequest, ahead: ReservationState, farmer: int) -> list[str]:
     """Return what 30 more days cost once everybody has signed, if that differs."""
     with suppress(WorkloadManagerError):  # it can no longer take effect
         for purpose in (Purpose.change, Purpose.change_paid):
@@ -377,7 +393,9 @@ def _new_price(page: PageRequest, ahead: Case, farmer: int) -> list[str]:
     return []
 
 
-def _signers_of(page: PageRequest, ahead: Case, growth: Growth | None, tid: int, farmer: int) -> Iterator[_Signer]:
+def _signers_of(
+    page: PageRequest, ahead: ReservationState, growth: CapacityIncrease | None, tid: int, farmer: int
+) -> Iterator[_Signer]:
     """Yield the signers of a revision. ``tid`` signs now; ``farmer`` equals it for a farmer's signature."""
     customer = ahead.reservation.customer_tid
     consent = rules.quorum(ahead, Purpose.change)

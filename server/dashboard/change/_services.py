@@ -14,6 +14,8 @@ _FRESH = (
 
 
 class _Action(NamedTuple):
+    """What a button of an app's page does to its services."""
+
     name: apps.Action
     label: str
     remarks: tuple[str, ...]

@@ -19,7 +19,7 @@ from ..page._farm_access import ask_to_log_in, farms_of_farmer, own_farm, unit_p
 from ..page._labels import line_of
 from ..page._site import Download, PageData, PageRequest, Redirect
 from ..page._state import app_ending, app_state
-from ..page._waiting import Task, waiting_for
+from ..page._waiting import TaskItem, waiting_for
 from ._accept import describe_limits
 from ._machines import machine_of, sort_by_name, urgency
 
@@ -123,7 +123,7 @@ def _first_day(month: EarningsMonth) -> datetime:
     return datetime.strptime(month.month, "%Y-%m").replace(tzinfo=UTC)
 
 
-def _on_credit(page: PageRequest, farm: FarmEntry) -> Iterator[Task]:
+def _on_credit(page: PageRequest, farm: FarmEntry) -> Iterator[TaskItem]:
     """Yield a task for each of the oldest unconfirmed payments on credit. Their apps run already."""
     with reading_ledger(page.site.context, farm.id, farm.threebot_id) as ledger:
         ids = list(islice(ledger.find_ids_on_credit(), _MAX_CREDITS))
@@ -135,7 +135,7 @@ def _on_credit(page: PageRequest, farm: FarmEntry) -> Iterator[Task]:
             if row["confirm"] and row["payment"].farm_id == farm.id:
                 head = f"Did {row['amount']} from {customer} arrive?"
                 note = f"Look for “{row['payment'].reference}” on the statement. It is for {line_of(case)}."
-                yield Task("pay", head, note, "Confirm…", row["confirm"], link, "on credit")
+                yield TaskItem("pay", head, note, "Confirm…", row["confirm"], link, "on credit")
 
 
 def _prices(terms: FarmTerms, nodes: Sequence[NodeCapacity]) -> Iterator[tuple[str, str]]:

@@ -15,7 +15,7 @@ from ..app._list import start_of
 from ..page._farm_access import town_of, unit_price
 from ..page._labels import one_line
 from ..page._money import totals_of
-from ..page._site import PageData, PageRequest, Redirect, Site
+from ..page._site import Dashboard, PageData, PageRequest, Redirect
 from ._now import now_page
 
 _CACHE_SECONDS = 10
@@ -29,7 +29,7 @@ _SMALL = Resources(cpu=1, memory=1024)
 _SMALL_DISK = 5
 
 
-class Offer(NamedTuple):
+class FarmAdvert(NamedTuple):
     """A farm with capacity for a small app, and its prices for 30 days."""
 
     farm: str
@@ -50,7 +50,7 @@ class _Gateway(NamedTuple):
     rank: GatewayRank  # for the nodes of its own farmer
 
 
-def entrance_of(site: Site) -> PageData:
+def entrance_of(site: Dashboard) -> PageData:
     """Return the template variables for joining and logging in."""
     context = site.context
     return {
@@ -63,10 +63,10 @@ def entrance_of(site: Site) -> PageData:
 class FrontPage:
     """The page at ``/``, with a cache of the farms' offers."""
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Dashboard) -> None:
         self._site = site
         self._lock = Lock()
-        self._cached: tuple[int, list[Offer]] | None = None
+        self._cached: tuple[int, list[FarmAdvert]] | None = None
 
     def data(self, page: PageRequest) -> PageData:
         """Return the data of the front page for strangers and guests, and of Now for the operator.
@@ -96,14 +96,14 @@ class FrontPage:
             "currency": currencies.pop() if len(currencies) == 1 else "",
         }
 
-    def _offers(self, now: int) -> list[Offer]:
+    def _offers(self, now: int) -> list[FarmAdvert]:
         with self._lock:
             if self._cached is None or not 0 <= now - self._cached[0] < _CACHE_SECONDS:
                 self._cached = now, _offers_of(self._site.context)
             return self._cached[1]
 
 
-def _offers_of(context: Context) -> list[Offer]:
+def _offers_of(context: Context) -> list[FarmAdvert]:
     """Return the farms that take orders now, the cheapest first."""
     able = dict[int, NodeCapacity]()
     gateways = list[NodeCapacity]()
@@ -153,7 +153,7 @@ def _runs_a_small_app(node: NodeCapacity) -> bool:
 
 def _offer(
     context: Context, directory: Directory, known: KnownEntries, node: NodeCapacity, gateway: NodeCapacity | None
-) -> Offer:
+) -> FarmAdvert:
     farm = directory.get_farm(node.farm_id)
     tariff = known.tariffs.get(node.node_id)
     is_hard = node.total.hdd > 0 and not node.total.ssd
@@ -164,7 +164,7 @@ def _offer(
     currency = tariff.currency if tariff else ""
     units = (tariff.cru, tariff.mru, tariff.hru if is_hard else tariff.sru) if tariff else ()
     is_foreign = gateway is not None and gateway.farm_id != node.farm_id
-    return Offer(
+    return FarmAdvert(
         farm=farm.name,
         farmer=context.name_of(farm.threebot_id),
         town=one_line(town_of(farm), _MAX_TOWN_LENGTH),

@@ -5,7 +5,7 @@ from math import ceil
 
 from ....bcdb import Histogram
 from ....errors import PermissionDenied
-from ....host import State
+from ....host import CheckState
 from ..page._site import PageData, PageRequest
 
 _MINUTES = 60
@@ -22,8 +22,8 @@ def health_page(page: PageRequest) -> PageData:
     if not page.sees_nodes:
         raise PermissionDenied("only the operator can see this page")
     health = page.site.health()
-    checks = sorted(health.checks, key=lambda check: tuple(State).index(check.state), reverse=True)
-    failed = [check for check in checks if check.state is not State.ok]
+    checks = sorted(health.checks, key=lambda check: tuple(CheckState).index(check.state), reverse=True)
+    failed = [check for check in checks if check.state is not CheckState.ok]
     vitals = page.site.context.store.vitals()
     minutes = vitals.writer.commits.recent()
     return {

@@ -7,7 +7,7 @@ from ....directory._preferences import KINDS
 from ....engine import Caller, Request, Role
 from ....errors import InputError, PermissionDenied, WorkloadManagerError
 from ....models.manager import CallProxy
-from ..page._site import PageData, PageRequest, Redirect, Site, is_number
+from ..page._site import Dashboard, PageData, PageRequest, Redirect, is_number
 
 
 def notify_page(page: PageRequest) -> PageData:
@@ -42,7 +42,7 @@ def notify_page(page: PageRequest) -> PageData:
     return {"preferences": preferences, "problem": ""}
 
 
-def confirm_page(site: Site, link: QueryParams, *, is_pressed: bool) -> PageData:
+def confirm_page(site: Dashboard, link: QueryParams, *, is_pressed: bool) -> PageData:
     """Return the data of the page behind a confirmation link. It needs no login.
 
     Only the button confirms the address, because mail scanners follow links.

@@ -7,13 +7,13 @@ from typing import NamedTuple
 
 from ....bcdb import Filter
 from ....common.words import DAY, HOUR, count, date, span
-from ....engine import Happened
+from ....engine import FeedEvent
 from ....models.replies import AttentionActor
-from ....rules import PURPOSE_OF, SIGNING, Case, NextAction, is_free
+from ....rules import PURPOSE_OF, SIGNING, NextAction, ReservationState, is_free
 from ....rules.lifecycle._renewing import compute_renewal_time
 from ....rules.lifecycle._task_kinds import TASK_KINDS
 from ....rules.status._states import RunState
-from ..page._history import Line, lines_of
+from ..page._history import HistoryLine, lines_of
 from ..page._labels import ACTS, line_of, natural_key, noun_of, one_line
 from ..page._parts import first_failure, items_of
 from ..page._site import NO_LIMIT, PageData, PageRequest, node_path, task_path
@@ -37,8 +37,8 @@ _MAX_NEWS = 7
 _MAX_EVENTS = 5000  # that are searched for news; most can be the progress of pulls
 
 
-class Actor(NamedTuple):
-    """A person or a node that has to act."""
+class ActorRow(NamedTuple):
+    """A row of the operator's page: a person or a node that has to act."""
 
     icon: str  # the name of the icon
     who: str
@@ -92,7 +92,7 @@ def _first(page: PageRequest, actor: AttentionActor) -> tuple[str, int, str, str
     )
 
 
-def _otherwise(page: PageRequest, actor: AttentionActor, first: Case, invalid: str) -> str:
+def _otherwise(page: PageRequest, actor: AttentionActor, first: ReservationState, invalid: str) -> str:
     """Describe what happens when an actor's deadline passes. ``invalid`` is the verb for a missing signature."""
     does = invalid if PURPOSE_OF.get(actor.does) in SIGNING.values() else "ends"
     if actor.does == "end" and page.states(first).app in _AT_REST:
@@ -100,7 +100,7 @@ def _otherwise(page: PageRequest, actor: AttentionActor, first: Case, invalid: s
     return f"{does} in {page.left(actor.until)}"
 
 
-def _actor(page: PageRequest, actor: AttentionActor) -> Actor:
+def _actor(page: PageRequest, actor: AttentionActor) -> ActorRow:
     """Return a row of the list of people and nodes that have to act."""
     if actor.nodes:
         return _farmer(page, actor)
@@ -114,7 +114,7 @@ def _actor(page: PageRequest, actor: AttentionActor) -> Actor:
         does = f"has not reported; {count(actor.number, 'reservation')} {waits} it"
         name = f"node {page.node(actor.who)}"
         link = node_path(actor.who)
-        return Actor("node", name, does, (), note, delay, is_urgent=True, link=link)
+        return ActorRow("node", name, does, (), note, delay, is_urgent=True, link=link)
     cases = page.cases(actor.reservations[:_MAX_TITLES])
     name = page.person(int(actor.who))
     free = [is_free(case, int(actor.who)) for case in cases] if kind.free else []
@@ -132,7 +132,7 @@ def _actor(page: PageRequest, actor: AttentionActor) -> Actor:
     if purpose and actor.who == str(page.caller.tid):
         link = task_path(cases[0], purpose, page.caller.tid)
         button = "Sign…"
-    return Actor(
+    return ActorRow(
         icon="coin" if kind.is_about_money else "person",
         who=name,
         does=one if actor.number == 1 else several.format(actor.number),
@@ -145,14 +145,14 @@ def _actor(page: PageRequest, actor: AttentionActor) -> Actor:
     )
 
 
-def _label(page: PageRequest, case: Case) -> str:
+def _label(page: PageRequest, case: ReservationState) -> str:
     """Return the title of a reservation, with its state and the day of its erasure if it no longer runs."""
     doing = app_state(page, case)
     ending = app_ending(page, case) if doing.kind in _AT_REST else None
     return f"{line_of(case)}: {doing.word}, {ending.verb} {date(ending.time)}" if ending else line_of(case)
 
 
-def _failure(page: PageRequest, name: str, case: Case) -> Actor:
+def _failure(page: PageRequest, name: str, case: ReservationState) -> ActorRow:
     """Return the row of a customer whose workload failed, or went back to its earlier version."""
     first = first_failure(items_of(page, case))
     kind, message, word = (
@@ -161,14 +161,14 @@ def _failure(page: PageRequest, name: str, case: Case) -> Actor:
     message = one_line(message, _MAX_MESSAGE_LENGTH) or "the node gave no reason"
     link = f"/reservations/{case.reservation.id}"
     does = TASK_KINDS["look"].one.format(noun_of(kind), word)
-    return Actor(kind, name, does, (), message, word, is_urgent=True, link=link)
+    return ActorRow(kind, name, does, (), message, word, is_urgent=True, link=link)
 
 
-def _farmer(page: PageRequest, actor: AttentionActor) -> Actor:
+def _farmer(page: PageRequest, actor: AttentionActor) -> ActorRow:
     """Return the row of a farmer whose nodes are unapproved or offline."""
     kind = TASK_KINDS[actor.does]
     names = sorted((f"node {page.node(node_id)}" for node_id in actor.nodes[:_MAX_TITLES]), key=natural_key)
-    return Actor(
+    return ActorRow(
         icon="node",
         who=page.person(int(actor.who)),
         does=kind.one if actor.number == 1 else kind.several.format(actor.number),
@@ -220,11 +220,11 @@ def _hours(page: PageRequest) -> list[tuple[int, int]]:
     return list(zip(lost, planned, strict=True))
 
 
-def _news(page: PageRequest) -> list[tuple[int, str, Line]]:
+def _news(page: PageRequest) -> list[tuple[int, str, HistoryLine]]:
     """Return the latest changes with their reservations, newest first."""
     feed = page.site.context.feed
     documents = page.site.context.documents
-    latest: list[Happened] = (feed.after(max(feed.number - _MAX_EVENTS, 0)) or [])[::-1]
+    latest: list[FeedEvent] = (feed.after(max(feed.number - _MAX_EVENTS, 0)) or [])[::-1]
     ids = list(dict.fromkeys(each.reservation_id for each in latest if each.entry))[:_MAX_NEWS]
     with page.site.context.store.read() as reader:
         if len(ids) < _MAX_NEWS:  # the feed is empty after a restart, so use the newest reservations

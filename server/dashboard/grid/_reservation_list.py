@@ -7,19 +7,19 @@ from .... import rules
 from ....bcdb import Filter
 from ....common.words import count, span
 from ....errors import InputError
-from ....rules import SIGNING, Case, NextAction, Purpose
+from ....rules import SIGNING, NextAction, Purpose, ReservationState
 from ....rules.status._states import RunState
 from ..page._labels import STATES, kinds_of, title_of
 from ..page._money import state_word
 from ..page._site import PageData, PageRequest
-from ..page._state import State, app_ending, app_state
+from ..page._state import StateBadge, app_ending, app_state
 
 _PAGE_SIZE = 50
 _MAX_READ = 1000
 _URGENT = "look"
 
 
-class Progress(NamedTuple):
+class ReservationProgress(NamedTuple):
     """The progress of a reservation."""
 
     part: str = ""  # such as ``1 of 2``, or the state of a deployed app
@@ -28,24 +28,24 @@ class Progress(NamedTuple):
     problem: str = ""  # what went wrong, if waiting does not help
 
 
-def _progress_of(page: PageRequest, case: Case, doing: State) -> Progress:
+def _progress_of(page: PageRequest, case: ReservationState, doing: StateBadge) -> ReservationProgress:
     """Return the progress of a reservation."""
     tasks = rules.tasks_of(case)
     if case.state in SIGNING:
-        return Progress(f"{tasks[0].done} of {tasks[0].needed}", rules.who_signs(case, page.person))
+        return ReservationProgress(f"{tasks[0].done} of {tasks[0].needed}", rules.who_signs(case, page.person))
     if case.state is NextAction.invalid:
-        return Progress(problem=f"it {rules.why_invalid(case, page.person) or 'was not signed in time'}")
+        return ReservationProgress(problem=f"it {rules.why_invalid(case, page.person) or 'was not signed in time'}")
     if case.state is NextAction.deleted:
-        return Progress()
+        return ReservationProgress()
     if doing.kind in (RunState.SUSPENDED, RunState.EXPIRED):
-        return Progress(doing.word, is_stuck=True, problem=doing.reason)
+        return ReservationProgress(doing.word, is_stuck=True, problem=doing.reason)
     is_running = case.state is NextAction.deploy
     away = {placement.node_id for placement in case.placements if page.offline_for(placement.node_id)}
     workloads = rules.statuses_of(case, away)
     statuses = ["idle" if workload.stopped or workload.offline else workload.status for workload in workloads]
     failed = statuses.count("error") if is_running else 0
     open_nodes = [task.who for task in tasks if not task.is_of_person]
-    lost = case.terms.lost
+    lost = case.terms.lost_nodes
     used = [
         placement.node_id
         for placement in case.placements
@@ -55,23 +55,25 @@ def _progress_of(page: PageRequest, case: Case, doing: State) -> Progress:
     went_back = len(rules.reverted(case)) if is_running else 0
     part = doing.word if is_running else f"{statuses.count('deleted')} of {len(statuses)}"
     if failed:
-        return Progress(part, is_stuck=True, problem=f"{count(failed, 'part')} failed")
+        return ReservationProgress(part, is_stuck=True, problem=f"{count(failed, 'part')} failed")
     if lost and is_running:
-        return Progress(part, is_stuck=True, problem=f"node {page.node(next(iter(lost)))} was marked as lost")
+        return ReservationProgress(
+            part, is_stuck=True, problem=f"node {page.node(next(iter(lost)))} was marked as lost"
+        )
     if went_back and not offline:
-        return Progress(part, is_stuck=True, problem=f"{count(went_back, 'part')} went back")
+        return ReservationProgress(part, is_stuck=True, problem=f"{count(went_back, 'part')} went back")
     if offline:
-        return Progress(
+        return ReservationProgress(
             part, f"node {page.node(offline)}, offline for {span(page.offline_for(offline))}", is_stuck=True
         )
     if not open_nodes:
-        return Progress(part, rules.who_signs(case, page.person))
+        return ReservationProgress(part, rules.who_signs(case, page.person))
     first = page.node(open_nodes[0])
     others = f" and {count(len(open_nodes) - 1, 'other node')}" if len(open_nodes) > 1 else ""
-    return Progress(part, f"node {first}{others} to report", is_stuck=case.reservation.id in page.urgent)
+    return ReservationProgress(part, f"node {first}{others} to report", is_stuck=case.reservation.id in page.urgent)
 
 
-def row_of(page: PageRequest, case: Case) -> PageData:
+def row_of(page: PageRequest, case: ReservationState) -> PageData:
     """Return the data of a reservation for a list."""
     reservation = case.reservation
     state = case.state.name

@@ -8,7 +8,7 @@ from urllib.parse import quote
 from ....bcdb import Filter
 from ....engine import id_of
 from ....errors import InputError, NotFound
-from ....rules import OPEN, Case
+from ....rules import OPEN, ReservationState
 from ....rules.money._bank import is_reference, read_reference
 from ..page._labels import one_line, title_of
 from ..page._site import PageData, PageRequest, Redirect
@@ -65,12 +65,12 @@ def _find_person(page: PageRequest, text: str) -> int:
     return next((user.id for user in page.calls.users_list(name=text).users), 0)
 
 
-def _find_apps(page: PageRequest, text: str) -> list[Case]:
+def _find_apps(page: PageRequest, text: str) -> list[ReservationState]:
     """Return the newest reservations with a title, those that are not over first. Lists end a long one with "…"."""
     beginning = text.removesuffix("…")
     word = max(beginning.split(), key=len, default="…").encode().lower()
 
-    def has_title(case: Case) -> bool:
+    def has_title(case: ReservationState) -> bool:
         title = one_line(title_of(case), _MAX_TITLE_LENGTH).casefold()
         return title == text.casefold() or (beginning != text and title.startswith(beginning.casefold()))
 

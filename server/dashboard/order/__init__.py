@@ -1,7 +1,7 @@
 """The pages on which people order an app.
 
-Begin with `_page`. `_image` and `_compose` are the two forms, and `_form` is their base. `_places` lists the farms that
-can run the order, and `_review` shows what the customer signs. `_again` fills in the form from an earlier app.
+Begin with `_page`. `_image` and `_compose` are the two forms, and `_form` is their base. `_farm_offers` lists the farms
+that can run the order, and `_review` shows what the customer signs. `_again` fills in the form from an earlier app.
 `_suggestions` fills in the web address, `_postgres` adds a database, and `_variables` has the fields of a pasted file.
 """
 

@@ -33,14 +33,14 @@ _COPIED = {
 _Fields = dict[str, Any]
 
 
-class Copy(NamedTuple):
+class CopyLink(NamedTuple):
     """The link from a part of the form to the earlier workload that it copies."""
 
     like: str  # the earlier workload id; empty for a new part
     secrets: Sequence[str] = ()  # the sealed variables that it keeps
 
 
-class Earlier:
+class EarlierOrder:
     """The current revision of an earlier reservation, as far as the user may read it.
 
     Attributes:
@@ -231,7 +231,7 @@ class Earlier:
         """Return the names of the sealed variables of a container."""
         return list(ref.container.secret_environment) if (ref := self._container(like)) else []
 
-    def copy(self, spec: Spec, copies: Mapping[str, Sequence[Copy]], nodes: Sequence[str], tid: int) -> list[str]:
+    def copy(self, spec: Spec, copies: Mapping[str, Sequence[CopyLink]], nodes: Sequence[str], tid: int) -> list[str]:
         """Add to the spec of customer ``tid`` what the form has no fields for. Return remarks on what is missing.
 
         ``copies`` has an entry for each of its containers, volumes and zdbs, and ``nodes`` the node of each group.

@@ -19,16 +19,16 @@ from ..page._labels import name_disk
 from ._form import Fields, OrderForm, at_line, number_of, size_of
 from ._secrets import read_digest_key
 from ._suggestions import Suggestions
-from ._variables import Variables, ask_for_passwords
+from ._variables import VariableValues, ask_for_passwords
 
-_SMALL = drafts.Container(cpu=0.25)  # prices are shown for this until a file is pasted
+_SMALL = drafts.ContainerRequirements(cpu=0.25)  # prices are shown for this until a file is pasted
 _WEB_PORTS = ("80", "3000", "5000", "8000", "8080")  # which get a web address by default
 _MAX_PORTS = 8  # of a service, to choose from
 _SIZES = {"cpu": ("Cores of", ""), "memory": ("Memory of", "GiB"), "size": ("Volume", "GiB")}
 _BESIDE = {"for": "How long", "farm": "Where"}  # keys of a file that the form overrides
 
 
-class Field(NamedTuple):
+class SizeField(NamedTuple):
     """The form field for a size in the Compose file."""
 
     name: str
@@ -48,11 +48,11 @@ class ComposeForm(OrderForm):
     def __init__(self, given: QueryParams, calls: Manager, now: int, *, is_pooled: bool) -> None:
         super().__init__(given, is_pooled=is_pooled)
         self.once |= {name: given.get(name, "") for name in ("file", "web", "to", "port")}
-        self.pasted = drafts.Pasted(None, [], [])
-        self.sizes = list[Field]()
+        self.pasted = drafts.PastedFile(None, [], [])
+        self.sizes = list[SizeField]()
         self._calls = calls
         self._now = now
-        self.variables = Variables(given)
+        self.variables = VariableValues(given)
         self._draft: drafts.ProjectDraft | None = None
 
     @property
@@ -238,7 +238,7 @@ class ComposeForm(OrderForm):
         return "web" if problem.path == "web" else "file" if problem.source else "all"
 
 
-def _size_field(name: str, example: str = "") -> Field:
+def _size_field(name: str, example: str = "") -> SizeField:
     kind, _, owner = name.partition(".")
     label = name_disk(owner) if kind == "size" else owner
-    return Field(name, f"{_SIZES[kind][0]} {label}", example, _SIZES[kind][1])
+    return SizeField(name, f"{_SIZES[kind][0]} {label}", example, _SIZES[kind][1])

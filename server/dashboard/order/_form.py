@@ -14,7 +14,7 @@ from starlette.datastructures import QueryParams
 
 from ....common.amounts import size_in
 from ....common.words import DAY, HOUR
-from ....drafts import Draft, Part, Publication, Requirements
+from ....drafts import Draft, Publication, Requirements, WorkloadGroup
 from ....engine import Context, id_of
 from ....errors import InputError, NotFound, Problem, WorkloadManagerError
 from ..page._hints import sentence_of
@@ -62,7 +62,7 @@ class OrderForm(ABC):
         self.parts: dict[str, list[dict[str, str]]] = {}
         self.errors = defaultdict[str, str](str)
         self.requirements = Requirements()
-        self.needs = list[Part]()
+        self.needs = list[WorkloadGroup]()
         self.names = list[Publication]()
         self.takeovers = dict[str, str]()  # the other app of each public name that the review has asked about
         self.own_copies = dict[str, str]()  # of the sealed values, for the customer; `draft` makes them

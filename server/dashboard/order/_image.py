@@ -14,7 +14,7 @@ from ....errors import InputError, Problem, WorkloadManagerError, as_warning
 from ....models.manager import Manager
 from ....rules import MAX_NAME, image_form, name_problem
 from ..page._labels import as_typed
-from ._again import DATA_FOLDER, Copy, Earlier
+from ._again import DATA_FOLDER, CopyLink, EarlierOrder
 from ._form import Fields, OrderForm, free_name, number_of, read_folder, size_of
 from ._postgres import POSTGRES_FIELDS, PostgresPart
 from ._suggestions import Suggestions
@@ -28,7 +28,7 @@ _MIN_MILLICORES = 10
 
 
 @dataclass(kw_only=True)
-class _Container(drafts.Container):
+class _Container(drafts.ContainerRequirements):
     """A container that may copy an earlier one."""
 
     likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
@@ -62,7 +62,7 @@ class ImageForm(OrderForm):
     """Fields that end with ``like`` name a workload of the earlier order. A ``database`` is a 0-db."""
 
     def __init__(
-        self, given: QueryParams, calls: Manager, now: int, earlier: Earlier | None, *, is_pooled: bool
+        self, given: QueryParams, calls: Manager, now: int, earlier: EarlierOrder | None, *, is_pooled: bool
     ) -> None:
         super().__init__(given, is_pooled=is_pooled)
         self.earlier = earlier
@@ -71,7 +71,7 @@ class ImageForm(OrderForm):
         self._now = now
         self.services = list[_Container]()
         self.postgres: PostgresPart | None = None
-        self._copies: dict[str, list[Copy]] = {}  # of each container, volume and zdb, in the order of the draft
+        self._copies: dict[str, list[CopyLink]] = {}  # of each container, volume and zdb, in the order of the draft
 
     def remove_part(self, kind: str, number: int) -> None:
         """Remove a part. Each volume stays with its service; those of a removed one are used by none."""
@@ -118,7 +118,7 @@ class ImageForm(OrderForm):
         super().read()
         requirements = self.requirements
         zdbs = list[int]()
-        self._copies = {"containers": [], "zdbs": [Copy(each["database_like"]) for each in self.parts["database"]]}
+        self._copies = {"containers": [], "zdbs": [CopyLink(each["database_like"]) for each in self.parts["database"]]}
         self.services = [self._container(*each) for each in enumerate(self.parts["container"], 1)]
         requirements.containers = [*self.services, *self._read_postgres()]
         requirements.disks = self._disks()
@@ -138,7 +138,7 @@ class ImageForm(OrderForm):
             except InputError as error:
                 self.note(error)
 
-    def _read_postgres(self) -> list[drafts.Container]:
+    def _read_postgres(self) -> list[drafts.ContainerRequirements]:
         """Return the container of the added PostgreSQL. An order has at most one."""
         del self.parts["postgres"][1:]
         if not self.parts["postgres"]:
@@ -147,10 +147,10 @@ class ImageForm(OrderForm):
         if self.earlier:
             taken += self.earlier.list_names()
         self.postgres = PostgresPart(self, taken)
-        self._copies["containers"].append(Copy(""))
+        self._copies["containers"].append(CopyLink(""))
         return [self.postgres.read(self.services)]
 
-    def _list_needs(self) -> list[drafts.Part]:
+    def _list_needs(self) -> list[drafts.WorkloadGroup]:
         """Return what each part needs of its node, with the options that it copies."""
         parts = drafts.list_parts(self._calls.registry, self.requirements)
         for index, container in enumerate(self.services):
@@ -180,7 +180,7 @@ class ImageForm(OrderForm):
         mounted = [like for container in containers for like in container.likes]
         if self.postgres:
             mounted.append("")
-        self._copies["volumes"] = [Copy(like) for like in (*mounted, *unmounted)]
+        self._copies["volumes"] = [CopyLink(like) for like in (*mounted, *unmounted)]
         return sizes
 
     def _container(self, index: int, typed: Mapping[str, str]) -> _Container:
@@ -202,7 +202,7 @@ class ImageForm(OrderForm):
                 self.errors[f"service-{index}"] = f"This {problem}."
         one.publish = self._web_address(index, typed)
         kept = self._environment(index, typed, one)
-        self._copies["containers"].append(Copy(typed["like"], kept))
+        self._copies["containers"].append(CopyLink(typed["like"], kept))
         self._read_first_disk(index, typed, one)
         if not (typed["like"] or typed["command"].strip() or f"secrets-{index}" in self.errors):
             self._ask_for_password(index, one)

@@ -11,11 +11,11 @@ from ....errors import WorkloadManagerError
 from ....models.manager import Manager
 from ..page._draft_manager import calls_of
 from ..page._site import PageData, PageRequest, Redirect
-from ._again import Earlier
+from ._again import EarlierOrder
 from ._compose import ComposeForm
+from ._farm_offers import FarmOffers
 from ._form import OrderForm
 from ._image import ImageForm
-from ._places import Places
 from ._review import register, review
 from ._secrets import boxed, is_secret, names_only, with_secrets
 from ._suggestions import Suggestions
@@ -38,7 +38,7 @@ def order_page(page: PageRequest) -> PageData:
     if isinstance(form, ComposeForm) and page.caller.tid:
         form.follow_neighbours(page.caller.tid)
     seconds = _read_duration(form)
-    places = Places(page, calls, form, seconds)
+    places = FarmOffers(page, calls, form, seconds)
     try:
         if does == "keep":
             form.errors["all"] = "Nothing was ordered."
@@ -91,7 +91,7 @@ def _fill_in(form: OrderForm, suggestions: Suggestions, added: str) -> None:
         form.read()
 
 
-def _form_of(page: PageRequest, calls: Manager, owner: str) -> tuple[OrderForm, Earlier | None]:
+def _form_of(page: PageRequest, calls: Manager, owner: str) -> tuple[OrderForm, EarlierOrder | None]:
     """Return the form as it was submitted, or filled in from the URL or from an earlier reservation."""
     query = page.request.query_params
     if page.form is None:  # URLs end up in logs, so secrets in them are ignored
@@ -100,7 +100,7 @@ def _form_of(page: PageRequest, calls: Manager, owner: str) -> tuple[OrderForm, 
         given = with_secrets(page.form, owner, page.site.form_key)
     if "compose" in given:
         return ComposeForm(given, calls, page.deadline_time, is_pooled=page.has_only_pools), None
-    earlier = Earlier(page, again) if (again := page.number("again", given)) else None
+    earlier = EarlierOrder(page, again) if (again := page.number("again", given)) else None
     given = earlier.fields() if earlier and page.form is None else given
     return ImageForm(given, calls, page.deadline_time, earlier, is_pooled=page.has_only_pools), earlier
 

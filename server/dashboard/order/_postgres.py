@@ -5,13 +5,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 from secrets import token_hex
 
-from ....drafts import Container, Postgres, Spec
+from ....drafts import ContainerRequirements, Postgres, Spec
 from ....errors import InputError
 from ._form import OrderForm, free_name, size_of
 from ._secrets import VARIABLE, names_only
 
 _TYPED = f"{VARIABLE}postgres"
-_MADE = f"{VARIABLE}postgres_made"  # it stays the same, as she may copy it from the review into a setting
+_MADE = f"{VARIABLE}postgres_made"  # it stays the same, as it may be copied from the review into a setting
 POSTGRES_FIELDS = {"postgres_size": "5", "postgres_setting": "DATABASE_URL"}
 
 
@@ -30,7 +30,7 @@ class PostgresPart:
         self.secrets = {_TYPED: form.given.get(_TYPED, ""), _MADE: form.given.get(_MADE) or token_hex(12)}
         self.database = Postgres(free_name("db", taken_names), self.secrets[_TYPED] or self.secrets[_MADE])
 
-    def read(self, clients: Sequence[Container]) -> Container:
+    def read(self, clients: Sequence[ContainerRequirements]) -> ContainerRequirements:
         """Give the clients its address, and return its container. Record validation errors."""
         size = 1
         with self._form.field("postgres_size-1"):
@@ -41,7 +41,7 @@ class PostgresPart:
         container = self.database.make_container(size)
         return replace(container, cpu=0, memory=0) if self._form.is_pooled else container
 
-    def _give_address(self, clients: Sequence[Container]) -> None:
+    def _give_address(self, clients: Sequence[ContainerRequirements]) -> None:
         if not re.fullmatch(r"[^\s=]+", self._setting):
             raise InputError("type only the name of a variable, such as DATABASE_URL")
         for client, typed in zip(clients, self._form.parts["container"], strict=True):
@@ -58,7 +58,7 @@ class PostgresPart:
 
     @property
     def made_password(self) -> str:
-        """Its password, unless she has typed that."""
+        """Its password, unless the customer has typed that."""
         return "" if self.secrets[_TYPED] else self.database.password
 
     def describe(self) -> str:

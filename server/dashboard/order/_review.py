@@ -20,7 +20,7 @@ from ....drafts.revisions._sharing import check_folders
 from ....errors import Message
 from ....models.manager import Manager
 from ....models.replies import ReservationWithStatus, StatusSite
-from ....rules import Case
+from ....rules import ReservationState
 from ....rules.lifecycle._renewing import FOREVER
 from ....rules.money._prices import compute_rates
 from ..page._hints import sentence_of, word_remark
@@ -30,8 +30,8 @@ from ..page._sign_summary import afterwards, keep_in_mind, signing, summary_of, 
 from ..page._site import PageData, PageRequest, sign_path
 from ..page._takeovers import TAKE_OVER, list_unasked_takeovers
 from ..page._warnings import warnings_in
+from ._farm_offers import FarmOffer
 from ._form import OrderForm, person_of
-from ._places import Offer
 from ._secrets import without_secrets
 
 _NODE_ID = re.compile(r"(?P<noun>node |gateway )?(?P<id>\w{20,})")
@@ -39,12 +39,14 @@ _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
 
 
 class _Remarks(NamedTuple):
+    """The remarks of an order, by their weight."""
+
     warnings: list[str]
     ignored: list[str]  # the keys of a Compose file that have no effect
     others: list[str]
 
 
-def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, seconds: int) -> PageData | None:
+def review(page: PageRequest, calls: Manager, form: OrderForm, offer: FarmOffer, seconds: int) -> PageData | None:
     """Make the draft, register it as a dry run, and return the data of its review; None after validation errors."""
     context = page.site.context
     now = page.deadline_time
@@ -97,7 +99,12 @@ def review(page: PageRequest, calls: Manager, form: OrderForm, offer: Offer, sec
 
 
 def _summarize(
-    page: PageRequest, calls: Manager, form: OrderForm, checked: ReservationWithStatus, case: Case, notes: Iterable[str]
+    page: PageRequest,
+    calls: Manager,
+    form: OrderForm,
+    checked: ReservationWithStatus,
+    case: ReservationState,
+    notes: Iterable[str],
 ) -> PageData:
     """Return what the review says: the lines to read first, its rows, and the notes that are folded away."""
     tid = case.reservation.customer_tid
@@ -128,7 +135,7 @@ def _summarize(
     }
 
 
-def _describe_mounts(case: Case) -> Iterator[tuple[str, list[str]]]:
+def _describe_mounts(case: ReservationState) -> Iterator[tuple[str, list[str]]]:
     """Yield the row that says where each volume is mounted."""
     data = case.reservation.data_reservation
     lines = []
@@ -175,7 +182,7 @@ def _records(calls: Manager, sites: Sequence[StatusSite]) -> Iterator[tuple[str,
         yield "DNS", ["Your domain answers once you have added this where you manage it:", *lines]
 
 
-def _sort_remarks(case: Case, lines: Iterable[str]) -> _Remarks:
+def _sort_remarks(case: ReservationState, lines: Iterable[str]) -> _Remarks:
     """Sort the remarks of an order by their weight, and leave out those that repeat other parts of its review."""
     reach = {sentence for options in case.options for sentence in describe_reach(options)}
     remarks = _Remarks([], [], [])
@@ -192,12 +199,12 @@ def _sort_remarks(case: Case, lines: Iterable[str]) -> _Remarks:
     return remarks
 
 
-def _describe_open_ports(case: Case) -> Iterator[str]:
+def _describe_open_ports(case: ReservationState) -> Iterator[str]:
     for options in case.options:
         yield from describe_reach(rules.WorkloadOptions(name=options.name, ports=options.ports))
 
 
-def _describe_backups(case: Case) -> Iterator[str]:
+def _describe_backups(case: ReservationState) -> Iterator[str]:
     """Yield that an order with disks has no backups."""
     data = case.reservation.data_reservation
     if data.volumes:
@@ -205,7 +212,7 @@ def _describe_backups(case: Case) -> Iterator[str]:
         yield f"No backups: its data has one copy, on its node.{later}"
 
 
-def _limits(form: OrderForm, offer: Offer, case: Case) -> Iterator[str]:
+def _limits(form: OrderForm, offer: FarmOffer, case: ReservationState) -> Iterator[str]:
     """Yield limits of the app that its customer may not expect."""
     is_reached = form.names or any(options.ports or options.shared_networks for options in case.options)
     if form.requirements.containers and not is_reached:
@@ -214,7 +221,7 @@ def _limits(form: OrderForm, offer: Offer, case: Case) -> Iterator[str]:
         yield "Its node has older software, so you cannot change what runs there."
 
 
-def _worded(page: PageRequest, offer: Offer, remarks: Iterable[str]) -> Iterator[str]:
+def _worded(page: PageRequest, offer: FarmOffer, remarks: Iterable[str]) -> Iterator[str]:
     """Yield the remarks of a draft for the review. A node without a name is called by its farm."""
     node_ids = {*offer.route.gateways, *(each.node_id for each in offer.nodes)}
 
@@ -228,8 +235,8 @@ def _worded(page: PageRequest, offer: Offer, remarks: Iterable[str]) -> Iterator
         yield Message(_NODE_ID.sub(name_node, remark).replace("the reservation", "the order"), code=remark.code)
 
 
-def _case_of(page: PageRequest, checked: ReservationWithStatus) -> Case:
-    """Build a `Case` from the reply of a dry run."""
+def _case_of(page: PageRequest, checked: ReservationWithStatus) -> ReservationState:
+    """Build a `ReservationState` from the reply of a dry run."""
     made = checked.reservation
     status = checked.status
     made.id = 0
@@ -241,7 +248,7 @@ def _case_of(page: PageRequest, checked: ReservationWithStatus) -> Case:
     )
     free = tuple({payment.farmer_tid for payment in status.payments if payment.state == rules.PaymentState.free})
     terms = rules.Terms(
-        owners=owners, prices=prices, priced=page.deadline_time, free=free, sites=rules.sites_of(made.json)
+        owners=owners, prices=prices, priced_from=page.deadline_time, free=free, sites=rules.sites_of(made.json)
     )
     terms = rules.with_fields(terms, grace=status.grace, is_private=status.private)
     farmers = sorted(set(owners.values()))

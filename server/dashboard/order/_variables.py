@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from starlette.datastructures import QueryParams
 
-from ....drafts import Pasted
+from ....drafts import PastedFile
 from ._secrets import VARIABLE
 
 TYPE_PASSWORD = "Type this password, or tick that it stays empty."  # noqa: S105 - a message
@@ -23,8 +23,8 @@ class VariableField(NamedTuple):
     is_empty: bool = False  # whether that is set
 
 
-class Variables:
-    """What the customer has typed for the variables of her file.
+class VariableValues:
+    """What the customer has typed for the variables of a pasted Compose file.
 
     Attributes:
         values: by name. An empty one was ticked to stay empty.
@@ -39,7 +39,7 @@ class Variables:
         """Return the fields with their values."""
         return QueryParams({f"{VARIABLE}{name}": text for name, text in self._typed.items()})
 
-    def list_fields(self, pasted: Pasted, *, may_keep: bool = False) -> Iterator[VariableField]:
+    def list_fields(self, pasted: PastedFile, *, may_keep: bool = False) -> Iterator[VariableField]:
         """Yield a field for each variable of a file. While the file is malformed, the earlier fields stay.
 
         With ``may_keep``, an empty field keeps a sealed value, so only its tick takes that away.
@@ -63,7 +63,7 @@ class Variables:
         return VariableField(f"{VARIABLE}{name}", name, example, may_be_empty=is_empty, is_empty=is_empty)
 
 
-def ask_for_passwords(pasted: Pasted) -> dict[str, str]:
+def ask_for_passwords(pasted: PastedFile) -> dict[str, str]:
     """Return an error for each password that would be empty, by the id of its field."""
     missing = [f"{VARIABLE}{variable.name}" for variable in pasted.variables if variable.is_missing]
     return dict.fromkeys(missing, TYPE_PASSWORD)

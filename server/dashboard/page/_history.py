@@ -12,7 +12,17 @@ from ....engine import HOLD_RELEASED, SUSPENDED
 from ....engine.transactions._reading import reading
 from ....engine.transactions._reporting import ASSUMED
 from ....models.replies import HistoryEntry
-from ....rules import ACCEPTED, Case, Purpose, Result, ResultState, WorkloadKind, is_free, parse_gwid, quorum
+from ....rules import (
+    ACCEPTED,
+    Purpose,
+    ReservationState,
+    Result,
+    ResultState,
+    WorkloadKind,
+    is_free,
+    parse_gwid,
+    quorum,
+)
 from ....rules.lifecycle._renewing import get_renewal
 from ....rules.money._due import is_private
 from ._labels import noun_of, part_label
@@ -68,7 +78,7 @@ _TOGETHER = {"ok": ("runs", "part"), "deleted": ("removed", "part"), "report": (
 """The verb and the noun of a merged line. Several reports can be about the same part."""
 
 
-class Line(msgspec.Struct, frozen=True):
+class HistoryLine(msgspec.Struct, frozen=True):
     """An entry of the history, in words."""
 
     at: int  # Unix time
@@ -86,7 +96,7 @@ def read_history(page: PageRequest, reservation_id: int) -> list[HistoryEntry]:
         return [context.documents.history.decode(entry) for entry in reader.history(reservation_id)]
 
 
-def lines_of(page: PageRequest, case: Case, entries: Sequence[HistoryEntry]) -> list[Line]:
+def lines_of(page: PageRequest, case: ReservationState, entries: Sequence[HistoryEntry]) -> list[HistoryLine]:
     """Return the history of a reservation as sentences, oldest first."""
     results = _results(case, entries)
     signed = Counter[str]()
@@ -103,11 +113,11 @@ def lines_of(page: PageRequest, case: Case, entries: Sequence[HistoryEntry]) -> 
         else:
             what, is_bad, alike = _describe(case, entry, signed[entry.call], reported)
         moved = state_word(case, entry.to_state) if entry.to_state != entry.from_state else ""
-        lines.append(Line(entry.epoch, who(entry.call, entry.who), what, moved, is_bad, alike))
+        lines.append(HistoryLine(entry.epoch, who(entry.call, entry.who), what, moved, is_bad, alike))
     return lines
 
 
-def revisions_in(case: Case, entries: Sequence[HistoryEntry]) -> Iterator[int]:
+def revisions_in(case: ReservationState, entries: Sequence[HistoryEntry]) -> Iterator[int]:
     """Yield the revision that each entry of a complete history is about; 0 for none.
 
     Farmers decline or accept a revision and an extension with the same calls, but are never asked for both at once.
@@ -140,12 +150,12 @@ def revisions_in(case: Case, entries: Sequence[HistoryEntry]) -> Iterator[int]:
             yield latest if entry.call in _REVISED else 0
 
 
-def _name_rule(case: Case, entry: HistoryEntry) -> str:
+def _name_rule(case: ReservationState, entry: HistoryEntry) -> str:
     return "a rule" if is_private(case) else f"a rule: {ACCEPTED[entry.call]}"
 
 
-def _about_revision(case: Case, entry: HistoryEntry, revision: int, *, is_for_free: bool) -> str:
-    """Return what somebody did about a revision. ``is_for_free``: she is a farmer who charges nothing for it."""
+def _about_revision(case: ReservationState, entry: HistoryEntry, revision: int, *, is_for_free: bool) -> str:
+    """Return what somebody did about a revision. ``is_for_free``: it was a farmer who charges nothing for it."""
     if entry.call in ACCEPTED:
         return f"accepted revision {revision} by {_name_rule(case, entry)}"
     if entry.call == "sign_change_paid" and is_for_free:
@@ -153,7 +163,7 @@ def _about_revision(case: Case, entry: HistoryEntry, revision: int, *, is_for_fr
     return f"{_REVISED[entry.call]} revision {revision}"
 
 
-def _results(case: Case, entries: Sequence[HistoryEntry]) -> dict[str, list[Result]]:
+def _results(case: ReservationState, entries: Sequence[HistoryEntry]) -> dict[str, list[Result]]:
     """Return the results of each node in the order of its reports.
 
     A node that reported twice on a workload is left out, because only its last result is stored.
@@ -165,7 +175,7 @@ def _results(case: Case, entries: Sequence[HistoryEntry]) -> dict[str, list[Resu
     return defaultdict(list, {who: reported for who, reported in results.items() if len(reported) == reports[who]})
 
 
-def _describe(case: Case, entry: HistoryEntry, number: int, result: Result | None) -> tuple[str, bool, str]:
+def _describe(case: ReservationState, entry: HistoryEntry, number: int, result: Result | None) -> tuple[str, bool, str]:
     """Return the fields ``what``, ``is_bad`` and ``alike`` of a line."""
     if entry.call == "sign_extend" and entry.who == str(case.reservation.customer_tid):
         return "asked for another end", False, ""
@@ -182,13 +192,13 @@ def _describe(case: Case, entry: HistoryEntry, number: int, result: Result | Non
             return "deleted it", False, ""
         return f"{what}, {number} of {max(quorum(case, purpose).needed, number)}", False, ""
     if entry.call == "deadline":
-        if any(map(case.terms.find_suspension, case.terms.stopped)):
+        if any(map(case.terms.find_suspension, case.terms.stop_times)):
             return "passed, and what was suspended or had expired is deleted", False, ""
         return _PASSED[entry.to_state], False, ""
     return _describe_report(case, entry, result)
 
 
-def _describe_report(case: Case, entry: HistoryEntry, result: Result | None) -> tuple[str, bool, str]:
+def _describe_report(case: ReservationState, entry: HistoryEntry, result: Result | None) -> tuple[str, bool, str]:
     """Return the same for the report of a node."""
     if entry.call == "workload_deleted" or entry.from_state == "delete":
         return "removed a part", False, "deleted"
@@ -199,7 +209,7 @@ def _describe_report(case: Case, entry: HistoryEntry, result: Result | None) -> 
     return f"runs {_workload(case, result)}", False, "ok"
 
 
-def _without_payment(case: Case, entry: HistoryEntry) -> str:
+def _without_payment(case: ReservationState, entry: HistoryEntry) -> str:
     """Describe how a farmer accepted the order or an extension, by a rule or for free; else return ""."""
     what = "the extension" if entry.from_state == "deploy" else "the order"
     if entry.call in ACCEPTED:
@@ -211,7 +221,7 @@ def _without_payment(case: Case, entry: HistoryEntry) -> str:
     return ""
 
 
-def _declined(case: Case, entry: HistoryEntry) -> str:
+def _declined(case: ReservationState, entry: HistoryEntry) -> str:
     """Return what a farmer declined, with the reason."""
     what = "the extension" if entry.from_state == "deploy" else "the order"
     reasons = [
@@ -222,7 +232,7 @@ def _declined(case: Case, entry: HistoryEntry) -> str:
     return ": ".join(filter(None, (f"declined {what}", *reasons)))
 
 
-def _workload(case: Case, result: Result) -> str:
+def _workload(case: ReservationState, result: Result) -> str:
     """Return the kind and the name or id of the workload of a result."""
     number = parse_gwid(result.workload_id).workload_id
     kinds = {placement.workload_id: WorkloadKind(placement.kind).name for placement in case.placements}
@@ -237,24 +247,24 @@ def _who(page: PageRequest, call: str, who: str) -> str:
     return page.person(int(who)) if who.isdecimal() else f"the {who or 'operator'}"
 
 
-def merged_lines(lines: Sequence[Line]) -> list[Line]:
+def merged_lines(lines: Sequence[HistoryLine]) -> list[HistoryLine]:
     """Merge each node's consecutive lines of the same kind, as in ``runs 4 parts``."""
-    merged = list[Line]()
+    merged = list[HistoryLine]()
     for alike, group in groupby(lines, lambda line: line.alike):
         run = list(group)
         if not alike or len(run) == 1:
             merged += run
             continue
-        by_node = defaultdict[str, list[Line]](list)
+        by_node = defaultdict[str, list[HistoryLine]](list)
         for line in run:
             by_node[line.who].append(line)
         merged += sorted(map(_one_line, by_node.values()), key=lambda line: (line.at, bool(line.to)))
     return merged
 
 
-def _one_line(lines: Sequence[Line]) -> Line:
+def _one_line(lines: Sequence[HistoryLine]) -> HistoryLine:
     if len(lines) == 1:
         return lines[0]
     does, noun = _TOGETHER[lines[0].alike]
     moved = next((line.to for line in lines if line.to), "")
-    return Line(lines[-1].at, lines[0].who, f"{does} {count(len(lines), noun)}", moved)
+    return HistoryLine(lines[-1].at, lines[0].who, f"{does} {count(len(lines), noun)}", moved)

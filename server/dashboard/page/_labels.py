@@ -6,7 +6,7 @@ from unicodedata import bidirectional
 
 from .... import rules
 from ....common.words import count
-from ....rules import Case
+from ....rules import ReservationState
 
 _MAX_ID_LENGTH = 14
 _MAX_TITLE_LENGTH = 80
@@ -43,14 +43,14 @@ def number_of_part(status: rules.WorkloadStatus) -> int:
     return int(status.workload_id.rpartition("-")[2])
 
 
-def part_name(case: Case, status: rules.WorkloadStatus) -> str:
+def part_name(case: ReservationState, status: rules.WorkloadStatus) -> str:
     """Return the name of a service or another part of an app, or else its kind and id, as ``volume 7-2``."""
     number = number_of_part(status)
     kind = next(rules.WorkloadKind(each.kind) for each in case.placements if each.workload_id == number)
     return name_disk(status.name) or f"{noun_of(kind.name)} {status.workload_id}"
 
 
-def part_label(case: Case, number: int) -> str:
+def part_label(case: ReservationState, number: int) -> str:
     """Return the name of a workload, or else its id."""
     name = next((each.name for each in case.options if each.workload_id == number), "")
     return name_disk(name) or rules.label_of(case, number)
@@ -73,12 +73,12 @@ def one_line(text: str, max_length: int) -> str:
     return line if len(line) <= max_length else f"{line[: max_length - 1]}…"
 
 
-def present(case: Case) -> Case:
+def present(case: ReservationState) -> ReservationState:
     """Return a reservation without the workloads that revisions removed, even if nodes still have them."""
     return rules.remove_workloads(case, case.removed) if case.removed else case
 
 
-def kinds_of(case: Case) -> str:
+def kinds_of(case: ReservationState) -> str:
     """Count the workloads, as ``1 volume, 2 services``. Networks are named only if there is nothing else."""
     refs = rules.workloads_of(present(case).reservation.data_reservation, case.options)
     counted = Counter(ref.kind.name for ref in refs if not ref.is_backup)
@@ -141,17 +141,17 @@ def isolated(name: str) -> str:
     return f"\u2068{name}\u2069" if any(bidirectional(letter) in ("R", "AL") for letter in name) else name
 
 
-def title_of(case: Case) -> str:
+def title_of(case: ReservationState) -> str:
     """Return the name of an app, or else its description, or its parts."""
     description = case.reservation.data_reservation.description.strip()
     return case.terms.name or description or f"{kinds_of(case)} without a name"
 
 
-def line_of(case: Case) -> str:
+def line_of(case: ReservationState) -> str:
     """Return the title of a reservation in one short line, for a sentence."""
     return isolated(one_line(title_of(case), _MAX_TITLE_LENGTH))
 
 
-def describe_site(case: Case, site: rules.Site) -> str:
+def describe_site(case: ReservationState, site: rules.Site) -> str:
     """Return what a name publishes, as ``https://choir.gw.example: port 80 of service web``."""
     return f"https://{site.name}: port {site.port} of service {part_label(case, site.workload_id)}"

@@ -2,11 +2,11 @@
 
 from collections.abc import Collection, Iterator
 
-from ....rules import Case, WorkloadKind
+from ....rules import ReservationState, WorkloadKind
 from ._site import PageRequest
 
 
-def list_places(page: PageRequest, case: Case, node_ids: Collection[str], *, with_ids: bool) -> list[str]:
+def list_places(page: PageRequest, case: ReservationState, node_ids: Collection[str], *, with_ids: bool) -> list[str]:
     """Return a line for each place of some nodes, with those last that only pass traffic on.
 
     ``with_ids`` tells nodes without a name apart, as their farmer or an operator needs it.
@@ -22,7 +22,7 @@ def list_places(page: PageRequest, case: Case, node_ids: Collection[str], *, wit
     return list(dict.fromkeys(lines))
 
 
-def warn_of_relays(page: PageRequest, case: Case) -> Iterator[str]:
+def warn_of_relays(page: PageRequest, case: ReservationState) -> Iterator[str]:
     """Yield a warning for each farmer who runs nothing of an app, and can read its traffic.
 
     See ``docs/domains.md``.
@@ -37,7 +37,7 @@ def warn_of_relays(page: PageRequest, case: Case) -> Iterator[str]:
         )
 
 
-def _list_relays(case: Case) -> set[str]:
+def _list_relays(case: ReservationState) -> set[str]:
     """Return the nodes that have only the network of an app which runs elsewhere."""
     nodes = {placement.node_id for placement in case.placements}
     hosts = {placement.node_id for placement in case.placements if placement.kind != WorkloadKind.network}

@@ -7,7 +7,7 @@ from decimal import Decimal
 from .... import rules
 from ....common.words import DAY
 from ....engine import payments_for, with_accepted
-from ....rules import Case, Payment, PaymentState, Price, Refund
+from ....rules import Payment, PaymentState, Price, Refund, ReservationState
 from ....rules.money._draws import compare_draws
 from ._site import PageRequest
 
@@ -26,18 +26,18 @@ _PARTS = {
 """The description of each part of a payment."""
 
 
-def once_accepted(page: PageRequest, case: Case) -> Case:
+def once_accepted(page: PageRequest, case: ReservationState) -> ReservationState:
     """Return a reservation as it will be once its signers have signed and its farms' accept rules have run."""
     return with_accepted(page.site.context, case)
 
 
-def without_proposal(case: Case) -> Case:
+def without_proposal(case: ReservationState) -> ReservationState:
     """Return a reservation without its pending revision, for questions about its order or an extension."""
     return rules.with_fields(case, proposal=None) if case.proposal else case
 
 
 def payments_in(
-    page: PageRequest, case: Case, number: int | None = None, farmer: int = 0, revision: int = 0
+    page: PageRequest, case: ReservationState, number: int | None = None, farmer: int = 0, revision: int = 0
 ) -> list[Payment]:
     """Return the payments of a reservation, optionally only one farmer's, or those of one request.
 
@@ -53,18 +53,18 @@ def key_of(about: Payment | Refund) -> tuple[int, int, int]:
     return about.farmer_tid, about.number, about.revision
 
 
-def costs_nothing(case: Case) -> bool:
+def costs_nothing(case: ReservationState) -> bool:
     """Return whether a reservation is free at all its farmers."""
     both = case, without_proposal(case)
     return bool(case.farmers) and all(rules.is_free(each, farmer) for each in both for farmer in case.farmers)
 
 
-def is_order_free(case: Case) -> bool:
+def is_order_free(case: ReservationState) -> bool:
     """Return whether the order itself is free at all its farmers, whatever extensions and revisions cost."""
     return bool(case.farmers) and all(farmer in case.terms.free for farmer in case.farmers)
 
 
-def state_word(case: Case, state: str) -> str:
+def state_word(case: ReservationState, state: str) -> str:
     """Return the label of a protocol state. For a free reservation, ``pay`` is shown as ``accept``."""
     return "accept" if state == rules.NextAction.pay.name and is_order_free(case) else state
 
@@ -89,13 +89,13 @@ def sum_of(payments: Iterable[Payment | Price], part: str = "amount") -> str:
     return " and ".join(f"{amount:,} {currency}" for currency, amount in totals_of(payments, part).items())
 
 
-def extension_price(case: Case, farmers: Iterable[int]) -> str:
+def extension_price(case: ReservationState, farmers: Iterable[int]) -> str:
     """Return what an extension by 30 days costs at some farmers; empty if they have no prices."""
     prices = {tid: rules.added_prices(case, case.end_of(tid) + 30 * DAY) for tid in farmers}
     return sum_of(each for tid, found in prices.items() for each in found if each.farmer_tid == tid)
 
 
-def monthly_price(case: Case) -> str:
+def monthly_price(case: ReservationState) -> str:
     """Return what 30 more days of an app cost at its present size; empty if it has ended, or has no price."""
     return extension_price(case, case.running_farmers() if case.state <= rules.NextAction.deploy else [])
 
@@ -143,7 +143,7 @@ def _price_line(page: PageRequest, payment: Payment) -> str:
     return ", ".join(filter(None, (text, credit, account)))
 
 
-def money_after(page: PageRequest, case: Case, ended: Case) -> list[str]:
+def money_after(page: PageRequest, case: ReservationState, ended: ReservationState) -> list[str]:
     """Describe what happens to the payments if a reservation ends early. ``ended`` is its state afterwards."""
     if costs_nothing(case):
         return ["It is free, so nothing is owed."]

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterable
 
-from ....rules import LIVE, Case, NextAction
+from ....rules import LIVE, NextAction, ReservationState
 from ._site import PageRequest
 
 
-def find_namesakes(page: PageRequest, case: Case) -> list[Case]:
+def find_namesakes(page: PageRequest, case: ReservationState) -> list[ReservationState]:
     """Return the customer's other apps with the same name that are live, or were ordered later."""
     own = case.reservation
     if not case.terms.name:
@@ -16,7 +16,7 @@ def find_namesakes(page: PageRequest, case: Case) -> list[Case]:
     return page.cases(other.id for other in others if other.next_action in LIVE or other.id > own.id)
 
 
-def describe_twin(case: Case, others: Iterable[Case]) -> str:
+def describe_twin(case: ReservationState, others: Iterable[ReservationState]) -> str:
     """Return which of the live apps with its name an app is; empty if ``others`` has no second one."""
     number = case.reservation.id
     if case.state not in LIVE:

@@ -8,24 +8,24 @@ from ....client.status._exits import Uptime, explain_uptime
 from ....client.status._wal import read_left_logs
 from ....common.words import count
 from ....engine import sees_secrets
-from ....rules import Case, NextAction, WorkloadKind, WorkloadRef, WorkloadStatus
+from ....rules import NextAction, ReservationState, WorkloadKind, WorkloadRef, WorkloadStatus
 from ....rules.reservation._reports import is_in_pool
 from ....rules.status._states import RunState
 from ....schema import NOT_SET
 from ._labels import contents_of, image_of, name_disk, noun_of, one_line, part_name
 from ._pools import select_pools
 from ._site import PageData, PageRequest
-from ._state import State, service_state
+from ._state import StateBadge, service_state
 
 _MAX_IMAGE_LENGTH = 120
 
 
-class Item(NamedTuple):
+class WorkloadRow(NamedTuple):
     """A workload on one node."""
 
     ref: WorkloadRef
     status: WorkloadStatus
-    state: State
+    state: StateBadge
     name: str  # its own, or else its kind and id
     since: int  # when its node last reported on it; 0 for never
     uptime: Uptime
@@ -100,7 +100,7 @@ def _memory(mebibytes: int) -> str:
     return f"{mebibytes:,} MiB" if mebibytes % 1024 else f"{mebibytes // 1024:,} GiB"
 
 
-def _list_awaited_pools(page: PageRequest, case: Case) -> set[str]:
+def _list_awaited_pools(page: PageRequest, case: ReservationState) -> set[str]:
     """Return the nodes with a pool that have yet to make a volume or a container of a reservation."""
     awaited = [placement for placement, result in case.reports() if result is None]
     kinds = (WorkloadKind.volume, WorkloadKind.container)
@@ -108,14 +108,14 @@ def _list_awaited_pools(page: PageRequest, case: Case) -> set[str]:
     return select_pools(page, node_ids)
 
 
-def items_of(page: PageRequest, case: Case) -> list[Item]:
+def items_of(page: PageRequest, case: ReservationState) -> list[WorkloadRow]:
     """Return every workload on each of its nodes, with its status there."""
     workloads = rules.workloads_of(case.reservation.data_reservation, case.options)
     found = {each.workload_id: each for each in workloads}
     pools = _list_awaited_pools(page, case)
     states = page.states(case)
     items = [
-        Item(
+        WorkloadRow(
             found[placement.workload_id],
             status,
             service_state(page, status, state),
@@ -129,13 +129,13 @@ def items_of(page: PageRequest, case: Case) -> list[Item]:
     return sorted(items, key=lambda each: each.number)
 
 
-def first_failure(items: Sequence[Item]) -> Item | None:
+def first_failure(items: Sequence[WorkloadRow]) -> WorkloadRow | None:
     """Return the first workload that failed, or else the first that went back to its earlier version."""
     failed = (each for each in items if each.status.status == "error")
     return next(failed, None) or next((each for each in items if each.status.reverted), None)
 
 
-def part_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
+def part_data(page: PageRequest, case: ReservationState, items: Sequence[WorkloadRow]) -> PageData:
     """Return the lists of services and disks. Only parties see images, options and variables."""
     containers = [each for each in items if each.kind == "container"]
     seen = containers if sees_secrets(page.caller, case) else []
@@ -150,19 +150,19 @@ def part_data(page: PageRequest, case: Case, items: Sequence[Item]) -> PageData:
     }
 
 
-def _list_contents(container: Item) -> list[tuple[str, str]]:
+def _list_contents(container: WorkloadRow) -> list[tuple[str, str]]:
     """Return the labelled lines about what a container runs. In a pool, it reserves nothing."""
     lines = contents_of(container.ref, _digest(container.status))
     return [(label, text) for label, text in lines if not (container.is_pooled and label == "reserves")]
 
 
-def _kind_of_disk(disk: Item) -> str:
+def _kind_of_disk(disk: WorkloadRow) -> str:
     if disk.is_pooled:
         return "pool"
     return "SSD" if str(disk.ref.volume.type) == "SSD" else "hard disk"
 
 
-def _mounts(case: Case, disk: Item, containers: Iterable[Item]) -> list[tuple[str, str]]:
+def _mounts(case: ReservationState, disk: WorkloadRow, containers: Iterable[WorkloadRow]) -> list[tuple[str, str]]:
     """Return the folders at which a disk is mounted, each with the name of its service."""
     return [
         (mount.mountpoint, each.name)

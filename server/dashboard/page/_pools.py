@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 
 from ....common.words import size
-from ....rules import Case
+from ....rules import ReservationState
 from ....rules.reservation._reports import list_pool_nodes
-from ....rules.status._pools import Pool
+from ....rules.status._pools import PoolUsage
 from ._site import PageRequest
 
 
@@ -15,7 +15,7 @@ def select_pools(page: PageRequest, node_ids: set[str]) -> set[str]:
     return {node_id for node_id, offer in offers.items() if offer.pool}
 
 
-def list_pool_meters(pools: Sequence[Pool]) -> list[tuple[str, int, str]]:
+def list_pool_meters(pools: Sequence[PoolUsage]) -> list[tuple[str, int, str]]:
     """Return the title, the percentage and the text of each meter, for some pools together."""
     amounts = (
         ("Memory", sum(pool.used_memory for pool in pools), sum(pool.memory for pool in pools)),
@@ -35,7 +35,7 @@ def percent_of(part: float, whole: float) -> int:
     return min(max(round(100 * part / whole), 1), 100)
 
 
-def describe_usage(page: PageRequest, case: Case) -> str:
+def describe_usage(page: PageRequest, case: ReservationState) -> str:
     """Return what an app uses in pools, as ``300 MiB of memory and 2 GiB of disk``; empty if no node has said that."""
     node_ids = [node_id for node_id in list_pool_nodes(case) if not page.offline_for(node_id)]
     offers = page.site.context.nodes.availability_of(node_ids).values() if node_ids else ()

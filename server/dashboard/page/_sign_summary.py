@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from .... import rules
 from ....common.words import date, span
-from ....rules import SIGNING, Case, NextAction, Payment, Purpose, WorkloadKind
+from ....rules import SIGNING, NextAction, Payment, Purpose, ReservationState, WorkloadKind
 from ....rules.money._bills import ACCEPTED_AS_PREPAID
 from ....rules.money._due import is_private
 from ._hints import sentence_of, word_remark
@@ -38,7 +38,7 @@ def heading(page: PageRequest, question: str, summary: Iterable[tuple[str, Itera
     }
 
 
-def summary_of(page: PageRequest, case: Case, farmer: int = 0, *, is_whole: bool = False) -> _Summary:
+def summary_of(page: PageRequest, case: ReservationState, farmer: int = 0, *, is_whole: bool = False) -> _Summary:
     """Yield the summary of a reservation. A farmer gets the part that runs on her nodes.
 
     ``is_whole`` adds images, options and variables, which only parties may see.
@@ -59,7 +59,7 @@ def summary_of(page: PageRequest, case: Case, farmer: int = 0, *, is_whole: bool
     yield "Where", list_places(page, case, node_ids, with_ids=bool(farmer) or not is_whole)
 
 
-def terms_of_order(page: PageRequest, case: Case) -> _Summary:
+def terms_of_order(page: PageRequest, case: ReservationState) -> _Summary:
     """Yield who sees its traffic, the duration, the price and who deletes it, for the customer and co-signers."""
     if warnings := list(warn_of_relays(page, case)):
         yield "Privacy", warnings
@@ -73,7 +73,7 @@ def terms_of_order(page: PageRequest, case: Case) -> _Summary:
         yield "Deleted by", [rules.quorum(case, Purpose.delete).who(page.person)]
 
 
-def terms_of_request(page: PageRequest, case: Case) -> _Summary:
+def terms_of_request(page: PageRequest, case: ReservationState) -> _Summary:
     """Yield how much time the latest request adds and what it costs, for the customer and co-signers."""
     if (until := case.terms.requests[-1].until) > case.ends:
         yield "How long", [f"{span(until - case.ends)} more, until {date(until)}"]
@@ -81,7 +81,9 @@ def terms_of_request(page: PageRequest, case: Case) -> _Summary:
         yield from price_rows(page, payments_in(page, once_accepted(page, case), len(case.terms.requests)))
 
 
-def terms_of_payment(page: PageRequest, case: Case, after: Case, farmer: int, number: int) -> _Summary:
+def terms_of_payment(
+    page: PageRequest, case: ReservationState, after: ReservationState, farmer: int, number: int
+) -> _Summary:
     """Yield the time, amount and reference of what a farmer confirms. ``after`` has her signature."""
     confirmed = payments_in(page, after, number, farmer)
     for each in confirmed[:1]:
@@ -92,7 +94,7 @@ def terms_of_payment(page: PageRequest, case: Case, after: Case, farmer: int, nu
     yield from price_rows(page, payments_in(page, case, number, farmer) or confirmed)
 
 
-def _time_of_order(page: PageRequest, case: Case, payments: Sequence[Payment], end: int) -> list[str]:
+def _time_of_order(page: PageRequest, case: ReservationState, payments: Sequence[Payment], end: int) -> list[str]:
     """Describe the duration of an order. A paid duration does not shrink while the order waits."""
     if not (case.terms.prices and payments):
         return [f"{page.left(end)}, until {date(end)}"]
@@ -100,7 +102,7 @@ def _time_of_order(page: PageRequest, case: Case, payments: Sequence[Payment], e
     return [f"{text} or later", PAID_DAYS] if case.state in SIGNING else [text]
 
 
-def otherwise(page: PageRequest, case: Case) -> tuple[str, Iterable[str]]:
+def otherwise(page: PageRequest, case: ReservationState) -> tuple[str, Iterable[str]]:
     """Return when a reservation ends if nobody deletes it."""
     if case.state in SIGNING:
         return "Otherwise", [f"it waits for its signatures until {date(rules.next_deadline(case))}"]
@@ -113,7 +115,7 @@ def keep_in_mind(warnings: Sequence[str], remarks: Sequence[str] = ()) -> list[t
     return [("Keep in mind", lines)] if lines else []
 
 
-def _contents(case: Case, node_ids: Collection[str]) -> Iterator[tuple[str, Iterable[str]]]:
+def _contents(case: ReservationState, node_ids: Collection[str]) -> Iterator[tuple[str, Iterable[str]]]:
     """Yield the images and options of the containers on some nodes. Those without options share two rows."""
     plain = []
     shells = []
@@ -137,7 +139,7 @@ def _contents(case: Case, node_ids: Collection[str]) -> Iterator[tuple[str, Iter
         yield "Shell", [f"Its customer can run commands and change files in {', '.join(shells)} without other signers."]
 
 
-def who_else(page: PageRequest, case: Case, purpose: Purpose) -> Iterator[str]:
+def who_else(page: PageRequest, case: ReservationState, purpose: Purpose) -> Iterator[str]:
     """Yield who else has to sign, and who has to be paid."""
     for step, counted in rules.still_needed(case, purpose):
         if step not in (*PAYMENTS, Purpose.change_paid):
@@ -162,11 +164,11 @@ def who_else(page: PageRequest, case: Case, purpose: Purpose) -> Iterator[str]:
             yield f"{page.person(each.tid)} accepts it by a rule{credit}."
 
 
-def _acceptances(case: Case) -> list[rules.Acceptance]:
+def _acceptances(case: ReservationState) -> list[rules.AutoAcceptance]:
     return [*case.growth.accepted] if case.growth else [*case.terms.accepted]
 
 
-def afterwards(page: PageRequest, case: Case, purpose: Purpose, tid: int = 0) -> Iterator[str]:
+def afterwards(page: PageRequest, case: ReservationState, purpose: Purpose, tid: int = 0) -> Iterator[str]:
     """Yield who else has to sign, and what the nodes do then. ``case`` includes the new signature."""
     case = without_proposal(case)
     if purpose in PAYMENTS and case.terms.paid and case.terms.paid[-1].is_late:

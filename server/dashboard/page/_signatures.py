@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from .... import rules
 from ....models.replies import HistoryEntry
-from ....rules import PURPOSE_OF, Answer, Case, NextAction, Purpose
+from ....rules import PURPOSE_OF, Approval, NextAction, Purpose, ReservationState
 from ._money import costs_nothing, is_order_free, without_proposal
 from ._site import EXTENDING, PAYMENTS, PageData, PageRequest
 
@@ -18,12 +18,14 @@ _TITLES = {
 _UNPAID_TITLES = {Purpose.farmer: "Acceptance", Purpose.extend_paid: "Acceptance of the extension"}
 
 
-def signatures_wanted(case: Case) -> list[tuple[int, Purpose]]:
+def signatures_wanted(case: ReservationState) -> list[tuple[int, Purpose]]:
     """Return who is asked to sign now, and for what."""
     return [(int(task.who), PURPOSE_OF[task.does]) for task in rules.tasks_of(case) if task.does in PURPOSE_OF]
 
 
-def signings_of(page: PageRequest, case: Case, ahead: Case, history: Sequence[HistoryEntry]) -> list[PageData]:
+def signings_of(
+    page: PageRequest, case: ReservationState, ahead: ReservationState, history: Sequence[HistoryEntry]
+) -> list[PageData]:
     """Return each purpose with its signers. ``ahead`` is the result of `once_accepted`."""
     has_others = case.reservation.data_reservation.signing_request_provision.signers
     hidden = [] if has_others else [Purpose.provision, Purpose.extend]
@@ -32,12 +34,18 @@ def signings_of(page: PageRequest, case: Case, ahead: Case, history: Sequence[Hi
     return [*found, *_of_revision(page, case, ahead)]
 
 
-def _signing(page: PageRequest, case: Case, ahead: Case, purpose: Purpose, history: Sequence[HistoryEntry]) -> PageData:
+def _signing(
+    page: PageRequest,
+    case: ReservationState,
+    ahead: ReservationState,
+    purpose: Purpose,
+    history: Sequence[HistoryEntry],
+) -> PageData:
     counted = rules.quorum(ahead if purpose in PAYMENTS else case, purpose)
     reservation = case.reservation
     terms = case.terms
     if purpose in EXTENDING:
-        answers: Sequence[Answer] = terms.agreed if purpose is Purpose.extend else terms.paid
+        answers: Sequence[Approval] = terms.approvals if purpose is Purpose.extend else terms.paid
         when = {answer.tid: answer.epoch for answer in answers}
     elif purpose is Purpose.customer:
         when = {reservation.customer_tid: next((entry.epoch for entry in history if entry.call == "sign_customer"), 0)}
@@ -57,7 +65,7 @@ def _signing(page: PageRequest, case: Case, ahead: Case, purpose: Purpose, histo
     return {"title": (_UNPAID_TITLES if is_unpaid else {}).get(purpose, _TITLES[purpose]), "signers": signers}
 
 
-def _of_revision(page: PageRequest, case: Case, ahead: Case) -> Iterator[PageData]:
+def _of_revision(page: PageRequest, case: ReservationState, ahead: ReservationState) -> Iterator[PageData]:
     """Yield the signers of the revision that waits."""
     if case.proposal is None or case.state is not NextAction.deploy:
         return
@@ -80,7 +88,7 @@ def _signer(page: PageRequest, tid: int, at: int | None, *, by_rule: bool = Fals
     return {"name": page.person(tid), "word": word, "at": at or 0}
 
 
-def describe_deletion(page: PageRequest, case: Case) -> str:
+def describe_deletion(page: PageRequest, case: ReservationState) -> str:
     """Describe who has signed the deletion, and who still has to."""
     counted = rules.quorum(case, Purpose.delete)
     signed = f"Deletion: signed by {', '.join(map(page.person, counted.signed))}" if counted.signed else ""

@@ -21,9 +21,9 @@ from ....host import Health
 from ....models import documents
 from ....models.manager import CallProxy
 from ....models.replies import Attention, AttentionActor
-from ....rules import Case, NextAction, Purpose
+from ....rules import NextAction, Purpose, ReservationState
 from ....rules.money._due import is_open_ended, is_private
-from ....rules.status._states import States, decide_states
+from ....rules.status._states import AppStates, decide_states
 from ._labels import isolated, short
 
 type PageData = dict[str, object]
@@ -40,7 +40,7 @@ NO_LIMIT = 100_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Site:
+class Dashboard:
     """What the pages need from the server.
 
     Attributes:
@@ -76,7 +76,7 @@ def sign_path(reservation_id: int, purpose: str, tid: int | str, revision: int =
     return f"{path}&revision={revision}" if revision else path
 
 
-def task_path(case: Case, purpose: Purpose, tid: int) -> str:
+def task_path(case: ReservationState, purpose: Purpose, tid: int) -> str:
     """Return the path of the page for a signature that a reservation waits for now."""
     revision = case.proposal.number if case.proposal and purpose in REVISING else 0
     return sign_path(case.reservation.id, purpose, tid, revision)
@@ -119,7 +119,7 @@ class PageRequest:
     Code and templates call it ``page``.
     """
 
-    def __init__(self, site: Site, request: HttpRequest, form: QueryParams | None) -> None:
+    def __init__(self, site: Dashboard, request: HttpRequest, form: QueryParams | None) -> None:
         self.site = site
         self.request = request
         self.form = form
@@ -187,7 +187,7 @@ class PageRequest:
         """Whether the pages of the reservation in the path speak of prices and payments."""
         return not is_private(self.case)
 
-    def shows_end(self, case: Case) -> bool:
+    def shows_end(self, case: ReservationState) -> bool:
         """Return whether pages speak of the end of an app."""
         return not is_open_ended(case, self.deadline_time)
 
@@ -203,7 +203,7 @@ class PageRequest:
         return int(text) if is_number(text) else 0
 
     @cached_property
-    def case(self) -> Case:
+    def case(self) -> ReservationState:
         """The reservation whose id is in the path."""
         for case in self.cases([self.path_id]):
             return case
@@ -264,7 +264,7 @@ class PageRequest:
         """Make a call as the user. Pages use ``calls``, whose arguments and replies have types."""
         return self.site.ask(name, engine.Request(arguments, self.caller))
 
-    def cases(self, ids: Iterable[int]) -> list[Case]:
+    def cases(self, ids: Iterable[int]) -> list[ReservationState]:
         """Return reservations in the order of ``ids``, with the results that the user may read. Skips missing ones."""
         context = self.site.context
         with context.store.read() as reader:
@@ -313,7 +313,7 @@ class PageRequest:
             self._offline_since[node_id] = engine.offline_nodes(self.site.context, (node_id,)).get(node_id, self.now)
         return self.now - self._offline_since[node_id]
 
-    def states(self, case: Case) -> States:
+    def states(self, case: ReservationState) -> AppStates:
         """Return how an app is doing. Each node is looked up once for a page."""
         node_ids = {placement.node_id for placement in case.placements} if case.state is NextAction.deploy else ()
         return decide_states(case, set(filter(self.offline_for, node_ids)))

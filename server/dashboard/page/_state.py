@@ -6,11 +6,11 @@ from .... import rules
 from ....client.status._ends import EndKind, decide_end
 from ....common.words import date, span
 from ....errors import Conflict
-from ....rules import Case, NextAction, Retried, WorkloadStatus
+from ....rules import NextAction, ReservationState, Retried, WorkloadStatus
 from ....rules.reservation._partial_ends import has_only_gateways_left
 from ....rules.reservation._suspensions import is_wholly_suspended
 from ....rules.status._phases import describe_lateness
-from ....rules.status._states import RunState, States
+from ....rules.status._states import AppStates, RunState
 from ._labels import one_line, part_name
 from ._site import PageRequest
 
@@ -31,7 +31,7 @@ OF_NODE = (RunState.OFFLINE, RunState.LOST)
 _MAX_REASON_LENGTH = 200
 
 
-class State(NamedTuple):
+class StateBadge(NamedTuple):
     """The state of an app or of one of its workloads. The macro in ``state.html`` renders it."""
 
     kind: RunState
@@ -48,13 +48,13 @@ class State(NamedTuple):
         return _MARKS.get(self.kind, "wait")
 
 
-def app_state(page: PageRequest, case: Case) -> State:
+def app_state(page: PageRequest, case: ReservationState) -> StateBadge:
     """Return the state of an app."""
     states = page.states(case)
-    return State(states.app, _explain_app(page, case, states))
+    return StateBadge(states.app, _explain_app(page, case, states))
 
 
-def _explain_app(page: PageRequest, case: Case, states: States) -> str:
+def _explain_app(page: PageRequest, case: ReservationState, states: AppStates) -> str:
     match states.app:
         case RunState.WAITING:
             return f"it waits for {rules.who_signs(case, page.person)}"
@@ -73,7 +73,7 @@ def _explain_app(page: PageRequest, case: Case, states: States) -> str:
     return f"{part_name(case, cause)}: {reason}" if reason and states.app not in OF_NODE else reason
 
 
-def service_state(page: PageRequest, status: WorkloadStatus, state: RunState) -> State:
+def service_state(page: PageRequest, status: WorkloadStatus, state: RunState) -> StateBadge:
     """Add its reason to the state of a workload."""
     message = one_line(status.message.strip().partition("\n")[0], _MAX_REASON_LENGTH).removesuffix(".")
     reason = ""
@@ -97,30 +97,30 @@ def service_state(page: PageRequest, status: WorkloadStatus, state: RunState) ->
             reason = message
         case RunState.RUNNING | RunState.DONE | RunState.STOPPED if status.reverted:
             reason = "it went back to its earlier revision"
-    return State(state, reason)
+    return StateBadge(state, reason)
 
 
-class Ending(NamedTuple):
+class EndLabel(NamedTuple):
     """What a list says of the end of an app."""
 
     verb: str
     time: int
 
 
-def app_ending(page: PageRequest, case: Case) -> Ending | None:
+def app_ending(page: PageRequest, case: ReservationState) -> EndLabel | None:
     """Return when a deployed app ends, or loses its data if it no longer runs; None if pages leave that out."""
     if case.state is not NextAction.deploy:
         return None
     end = decide_end(case)
     if end.kind in (EndKind.SUSPENDED, EndKind.EXPIRED):
-        return Ending("to be erased", end.deleted)
+        return EndLabel("to be erased", end.deleted)
     if end.kind is EndKind.PART_EXPIRED:
-        return Ending("a part to be erased", end.deleted)
+        return EndLabel("a part to be erased", end.deleted)
     when = min(end.paid_until, end.stops)
-    return Ending("ends", when) if when < end.paid_until or page.shows_end(case) else None
+    return EndLabel("ends", when) if when < end.paid_until or page.shows_end(case) else None
 
 
-def describe_end(page: PageRequest, case: Case) -> str:
+def describe_end(page: PageRequest, case: ReservationState) -> str:
     """Return when a deployed app ends, or when it loses its data if it has expired."""
     end = decide_end(case)
     if end.kind is EndKind.SUSPENDED:
@@ -134,14 +134,14 @@ def describe_end(page: PageRequest, case: Case) -> str:
     return f"{what} expired {date(end.paid_until)}, and its data is erased {date(end.deleted)}"
 
 
-def describe_grace(case: Case) -> str:
+def describe_grace(case: ReservationState) -> str:
     """Return what happens at the end of an app, as a clause."""
     if grace := min(map(case.grace_of, case.running_farmers()), default=0):
         return f"it stops, and keeps its data for {span(grace)}"
     return "its data is erased"
 
 
-def can_retry(page: PageRequest, case: Case, workload_id: int) -> bool:
+def can_retry(page: PageRequest, case: ReservationState, workload_id: int) -> bool:
     """Return whether the customer can retry a workload. A gateway retries its names by itself."""
     try:
         return rules.apply(case, Retried(workload_id, delete_data=True), page.deadline_time).changed
@@ -149,17 +149,17 @@ def can_retry(page: PageRequest, case: Case, workload_id: int) -> bool:
         return False
 
 
-def can_extend(case: Case) -> bool:
+def can_extend(case: ReservationState) -> bool:
     """Return whether a reservation is deployed, and at least one farmer could confirm an extension."""
     farmers = case.running_farmers() if case.state is NextAction.deploy and not is_wholly_suspended(case) else ()
     return any(rules.can_extend(case, farmer, case.end_of(farmer) + 1) for farmer in farmers)
 
 
-def _why_ended(page: PageRequest, case: Case) -> str:
+def _why_ended(page: PageRequest, case: ReservationState) -> str:
     if has_only_gateways_left(case):
         return "only its gateway is left"
-    if case.state is NextAction.invalid and case.terms.lost and not case.terms.declined:
-        return f"the node {page.node(next(iter(case.terms.lost)))} was marked as lost"
+    if case.state is NextAction.invalid and case.terms.lost_nodes and not case.terms.declined:
+        return f"the node {page.node(next(iter(case.terms.lost_nodes)))} was marked as lost"
     if case.state is NextAction.invalid:
         return f"it {rules.why_invalid(case, page.person) or 'was not signed or paid in time'}"
     return "its nodes are removing it" if case.state is NextAction.delete else "it was deleted, or its time was over"

@@ -7,7 +7,7 @@ from .... import rules
 from ....client.status._ends import EndKind, decide_end
 from ....common.words import as_sentence, date, span
 from ....models.replies import AttentionActor
-from ....rules import PURPOSE_OF, SIGNING, Case, Payment, PaymentState, Purpose, WorkloadKind
+from ....rules import PURPOSE_OF, SIGNING, Payment, PaymentState, Purpose, ReservationState, WorkloadKind
 from ....rules.lifecycle._backing_up import describe_long_pause, is_repository_damaged
 from ....rules.lifecycle._task_kinds import NODE_WARNINGS, TASK_KINDS
 from ....rules.status._states import RunState
@@ -25,8 +25,8 @@ WENT_BACK = "Look at what went back to its earlier revision"
 """The text for the task ``look`` if a workload was reverted and none failed."""
 
 
-class Task(NamedTuple):
-    """A row of the list."""
+class TaskItem(NamedTuple):
+    """A row of a person's list of what to do."""
 
     icon: str
     head: str
@@ -40,15 +40,15 @@ class Task(NamedTuple):
     is_urgent: bool = False
 
 
-class Waiting(NamedTuple):
+class TaskList(NamedTuple):
     """A person's most urgent tasks, and the number of all. The macro in ``waiting.html`` renders it."""
 
-    tasks: Sequence[Task]
+    tasks: Sequence[TaskItem]
     number: int
     lacks_signature: bool  # whether one of them is a signature, about which others can remind the person
 
 
-def waiting_for(page: PageRequest, tid: int, *, of_farm: bool | None = None) -> Waiting:
+def waiting_for(page: PageRequest, tid: int, *, of_farm: bool | None = None) -> TaskList:
     """Return a person's tasks: those as a farmer, all others, or by default both.
 
     Other users get only "View" buttons, as they cannot sign for her.
@@ -60,10 +60,10 @@ def waiting_for(page: PageRequest, tid: int, *, of_farm: bool | None = None) -> 
     tasks = sorted(tasks, key=lambda task: (task.until, task.id))[:_MAX_TASKS]
     if page.caller.tid and not is_own:
         tasks = [task._replace(button="View", path=task.link) for task in tasks]
-    return Waiting(tasks, sum(actor.number for actor in actors), any(actor.does in PURPOSE_OF for actor in actors))
+    return TaskList(tasks, sum(actor.number for actor in actors), any(actor.does in PURPOSE_OF for actor in actors))
 
 
-def _machines(page: PageRequest, actor: AttentionActor, _tid: int) -> Iterator[Task]:
+def _machines(page: PageRequest, actor: AttentionActor, _tid: int) -> Iterator[TaskItem]:
     """Yield the machines that wait for one task of their farmer."""
     for node_id in sorted(actor.nodes[:_MAX_TASKS], key=lambda node_id: natural_key(page.node(node_id))):
         path = node_path(node_id)
@@ -71,20 +71,20 @@ def _machines(page: PageRequest, actor: AttentionActor, _tid: int) -> Iterator[T
         farm = page.location(node_id).farm
         if actor.does == "nodes_approve":
             note = f"It gets no orders at {farm} until it is approved."
-            yield Task("node", f"Is the node {name} yours?", note, "Approve…", f"{path}/approve", path)
+            yield TaskItem("node", f"Is the node {name} yours?", note, "Approve…", f"{path}/approve", path)
         elif warning := NODE_WARNINGS.get(actor.does):
-            yield Task("node", f"Node {name}: {warning.title}", warning.advice, "View…", path, path)
+            yield TaskItem("node", f"Node {name}: {warning.title}", warning.advice, "View…", path, path)
         elif actor.does == "compare_payments":
             note = "The server was restored from a backup. Confirm again what only your account shows."
-            yield Task("pay", "Compare your payments", note, "View…", "/farm#earnings", "/farm#earnings")
+            yield TaskItem("pay", "Compare your payments", note, "View…", "/farm#earnings", "/farm#earnings")
         else:
             head = f"The node {name} does not answer"
             seconds = page.offline_for(node_id)
             due = f"offline for {span(seconds)}" if seconds else ""
-            yield Task("node", head, f"Apps run on it, at {farm}.", "View…", path, path, due, is_urgent=True)
+            yield TaskItem("node", head, f"Apps run on it, at {farm}.", "View…", path, path, due, is_urgent=True)
 
 
-def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[Task]:
+def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[TaskItem]:
     """Yield the apps that wait for one task of a person."""
     for case in page.cases(actor.reservations[:_MAX_TASKS]):
         number = case.reservation.id
@@ -109,67 +109,67 @@ def _apps(page: PageRequest, actor: AttentionActor, tid: int) -> Iterator[Task]:
         yield task._replace(link=link, due=due, until=until, id=number, is_urgent=is_urgent)
 
 
-def _failure(page: PageRequest, case: Case) -> Task:
+def _failure(page: PageRequest, case: ReservationState) -> TaskItem:
     path = f"/reservations/{case.reservation.id}"
     name = line_of(case)
     state, note = app_state(page, case)
     if state in (RunState.LATE, RunState.RECOVERING):
-        return Task("container", f"{name} is {state}", note, "View…", path)
+        return TaskItem("container", f"{name} is {state}", note, "View…", path)
     if not case.failed():
-        return Task("container", f"A change of {name} failed", note, "View…", path)
+        return TaskItem("container", f"A change of {name} failed", note, "View…", path)
     if case.backup_options and [failure.workload_id for failure in case.failed()] == [case.backup_options.workload_id]:
-        return Task("volume", f"A backup or restore of {name} failed", note, "View…", path)
+        return TaskItem("volume", f"A backup or restore of {name} failed", note, "View…", path)
     if any(each.kind == WorkloadKind.container for each in case.failed()):
-        return Task("container", f"{name} does not run", note, "Change…", f"{path}/change")
-    return Task("container", f"{name} does not run", note, "View…", path)
+        return TaskItem("container", f"{name} does not run", note, "Change…", f"{path}/change")
+    return TaskItem("container", f"{name} does not run", note, "View…", path)
 
 
-def _missing_upload(_page: PageRequest, case: Case) -> Task:
+def _missing_upload(_page: PageRequest, case: ReservationState) -> TaskItem:
     note = "Run workloadmanager up in the folder of its project."
     path = f"/reservations/{case.reservation.id}"
-    return Task("container", f"The code of {line_of(case)} is not uploaded", note, "View…", path)
+    return TaskItem("container", f"The code of {line_of(case)} is not uploaded", note, "View…", path)
 
 
-def _full_disk(_page: PageRequest, case: Case) -> Task:
+def _full_disk(_page: PageRequest, case: ReservationState) -> TaskItem:
     disks = " and ".join(part_label(case, number) for number in rules.full_volumes(case))
     note = f"Make {disks} larger, or delete files."
-    return Task(
+    return TaskItem(
         "volume", f"A volume of {line_of(case)} is nearly full", note, "View…", f"/reservations/{case.reservation.id}"
     )
 
 
-def _taken_port(page: PageRequest, case: Case) -> Task:
+def _taken_port(page: PageRequest, case: ReservationState) -> TaskItem:
     note = " ".join(map(as_sentence, warn_of_taken_ports(case, PageWording(page, case))))
     path = f"/reservations/{case.reservation.id}"
-    return Task("network", f"Another program has a port of {line_of(case)}", note, "View…", path)
+    return TaskItem("network", f"Another program has a port of {line_of(case)}", note, "View…", path)
 
 
-def _failing_backup(page: PageRequest, case: Case) -> Task:
+def _failing_backup(page: PageRequest, case: ReservationState) -> TaskItem:
     last = rules.describe_last_backup(rules.build_backup_status(case, page.deadline_time), page.now)
     path = f"/reservations/{case.reservation.id}/backups"
     if is_repository_damaged(case):
-        return Task("volume", f"The backups of {line_of(case)} are damaged", as_sentence(last), "View…", path)
-    return Task("volume", f"The backup of {line_of(case)} is overdue", as_sentence(last), "View…", path)
+        return TaskItem("volume", f"The backups of {line_of(case)} are damaged", as_sentence(last), "View…", path)
+    return TaskItem("volume", f"The backup of {line_of(case)} is overdue", as_sentence(last), "View…", path)
 
 
-def _ending_certificate(_page: PageRequest, case: Case) -> Task:
+def _ending_certificate(_page: PageRequest, case: ReservationState) -> TaskItem:
     note = " ".join(map(as_sentence, warn_of_certificates(case, date)))
     path = f"/reservations/{case.reservation.id}"
-    return Task("network", f"A certificate of {line_of(case)} ends soon", note, "View…", path)
+    return TaskItem("network", f"A certificate of {line_of(case)} ends soon", note, "View…", path)
 
 
-def _long_pause(_page: PageRequest, case: Case) -> Task:
+def _long_pause(_page: PageRequest, case: ReservationState) -> TaskItem:
     note = as_sentence(describe_long_pause(case))
     path = f"/reservations/{case.reservation.id}/backups/setup"
-    return Task("volume", f"The backups of {line_of(case)} need a longer pause", note, "Change…", path)
+    return TaskItem("volume", f"The backups of {line_of(case)} need a longer pause", note, "Change…", path)
 
 
-def _outage(page: PageRequest, case: Case) -> Task:
+def _outage(page: PageRequest, case: ReservationState) -> TaskItem:
     note = as_sentence(app_state(page, case).reason)
-    return Task("node", f"{line_of(case)} is offline", note, "View…", f"/reservations/{case.reservation.id}")
+    return TaskItem("node", f"{line_of(case)} is offline", note, "View…", f"/reservations/{case.reservation.id}")
 
 
-def _end(page: PageRequest, case: Case) -> Task:
+def _end(page: PageRequest, case: ReservationState) -> TaskItem:
     path = f"/reservations/{case.reservation.id}"
     name = line_of(case)
     end = decide_end(case)
@@ -188,19 +188,19 @@ def _end(page: PageRequest, case: Case) -> Task:
     if can_extend(case):
         price = "" if costs_nothing(case) else monthly_price(case)
         more = f"30 more days cost {price}." if price else "It is not renewed."
-        return Task("clock", head, f"{then} {more}", "Extend…", f"{path}/extend")
-    return Task("clock", head, f"{then} It cannot be extended, so copy what you need.", "View…", path)
+        return TaskItem("clock", head, f"{then} {more}", "Extend…", f"{path}/extend")
+    return TaskItem("clock", head, f"{then} It cannot be extended, so copy what you need.", "View…", path)
 
 
-def _payment(page: PageRequest, case: Case) -> Task:
+def _payment(page: PageRequest, case: ReservationState) -> TaskItem:
     due = _due(payments_in(page, case))
     farmers = " and ".join(dict.fromkeys(page.person(each.farmer_tid) for each in due)) or "the farmer"
     head = f"Pay {sum_of(due) or 'the agreed price'} to {farmers} for {line_of(case)}"
     note = f"Paid already? {'It starts' if case.state in SIGNING else 'It counts'} when that is confirmed."
-    return Task("pay", head, note, "Pay…", f"/reservations/{case.reservation.id}")
+    return TaskItem("pay", head, note, "Pay…", f"/reservations/{case.reservation.id}")
 
 
-def _answer(page: PageRequest, case: Case, does: str, tid: int) -> Task:
+def _answer(page: PageRequest, case: ReservationState, does: str, tid: int) -> TaskItem:
     """Return the row for a missing signature or a refund."""
     purpose = PURPOSE_OF.get(does)
     name = line_of(case)
@@ -212,14 +212,14 @@ def _answer(page: PageRequest, case: Case, does: str, tid: int) -> Task:
     payments = payments_in(page, case, farmer=tid if confirms or does == "refund" else 0)
     if purpose is None:
         note = ", ".join(filter(None, (name, sum_of(payments, "owed"))))
-        return Task(icon, head, note, button, f"/reservations/{case.reservation.id}")
+        return TaskItem(icon, head, note, button, f"/reservations/{case.reservation.id}")
     due = [each for each in _due(payments) if bool(each.revision) == (purpose in REVISING)]
     note = ", ".join(filter(None, (name, "free" if is_free or costs_nothing(case) else sum_of(due))))
     if confirms and not is_free and due:
         references = " and ".join(dict.fromkeys(f"“{each.reference}”" for each in due))
         head = f"Did {sum_of(due) or 'the payment'} from {customer} arrive?"
         note = f"Look for {references} on the statement. It is for {name}."
-    return Task(icon, head, note, button, task_path(case, purpose, tid))
+    return TaskItem(icon, head, note, button, task_path(case, purpose, tid))
 
 
 def _due(payments: Sequence[Payment]) -> list[Payment]:

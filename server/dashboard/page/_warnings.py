@@ -4,14 +4,14 @@ from dataclasses import dataclass
 
 from ....common.words import date
 from ....engine.transactions._status import warnings_for
-from ....rules import Case, Gwid, Wording
+from ....rules import Gwid, ReservationState, Wording
 from ._labels import isolated, noun_of, part_label
 from ._site import PageRequest
 
 _NOUNS = {"interactive": "the option “interactive”"}
 
 
-def warnings_in(page: PageRequest, case: Case, until: int = 0) -> list[str]:
+def warnings_in(page: PageRequest, case: ReservationState, until: int = 0) -> list[str]:
     """Return the warnings of a reservation, which need not be stored yet. ``until`` is an end to extend it to."""
     return warnings_for(page.site.context, case, PageWording(page, case), until)
 
@@ -21,12 +21,12 @@ class PageWording(Wording):
     """The nouns and names for the page of one app."""
 
     page: PageRequest
-    own: Case
+    own: ReservationState
 
     def noun(self, word: str) -> str:
         return _NOUNS.get(word) or noun_of(word)
 
-    def label(self, case: Case, workload_id: int) -> str:
+    def label(self, case: ReservationState, workload_id: int) -> str:
         label = part_label(case, workload_id)
         number = case.reservation.id
         is_named = any(each.name for each in case.options if each.workload_id == workload_id)

@@ -140,7 +140,7 @@ def test_a_move_runs_again_if_the_app_was_changed_after_its_stop(choir, monkeypa
     def change_meanwhile():
         customer = drafts.Customer(TIDS["alice"], ALICE)
         present = drafts.read_present(choir.manager, 2, customer)
-        change = drafts.set_backups(choir.manager, present, drafts.Backups(every=600), choir.clock.now)
+        change = drafts.set_backups(choir.manager, present, drafts.BackupConfig(every=600), choir.clock.now)
         change.sign(choir.manager, customer)
         choir.north.is_on = True
 

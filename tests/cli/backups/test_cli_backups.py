@@ -113,7 +113,7 @@ def test_volumes_keep_their_folders_when_backups_are_turned_off_and_on_after_a_m
 
     alice = drafts.Customer(TIDS["alice"], ALICE)
     repository = drafts.find_repository(grid.manager, [ALICE], 3)
-    for backups in (None, drafts.Backups(repository)):
+    for backups in (None, drafts.BackupConfig(repository)):
         present = drafts.read_present(grid.manager, 3, alice)
         drafts.set_backups(grid.manager, present, backups, grid.clock.now).sign(grid.manager, alice)
         grid.run("reservation watch 3 --until running --interval 0.05")

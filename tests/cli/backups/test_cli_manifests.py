@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from workloadmanager.drafts.backups._snapshots import list_own_points
-from workloadmanager.rules import Manifest
+from workloadmanager.rules import SnapshotManifest
 
 pytestmark = pytest.mark.sweep
 
@@ -32,7 +32,7 @@ def manifest(choir, monkeypatch):
     fields |= {"earlier": [earlier], "unstarted": list_ids(choir, "site")}
     source = "workloadmanager.drafts.backups._source"
     monkeypatch.setattr(f"{source}.fetch_points", lambda *_: list_own_points(app))
-    monkeypatch.setattr(f"{source}.fetch_manifest", lambda *_: msgspec.convert(fields, Manifest))
+    monkeypatch.setattr(f"{source}.fetch_manifest", lambda *_: msgspec.convert(fields, SnapshotManifest))
     return fields
 
 

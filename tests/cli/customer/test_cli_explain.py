@@ -5,7 +5,7 @@ import time
 import pytest
 import yaml
 
-from workloadmanager.drafts import OPTIONS, Order
+from workloadmanager.drafts import OPTIONS, FileOrder
 from workloadmanager.errors import InputError
 
 from ..conftest import NODE
@@ -52,7 +52,9 @@ def test_a_workload_needs_the_fields_that_are_said_to_be_needed(cli, named, serv
     def accepts(workload):
         (named / "order.yaml").write_text(yaml.safe_dump({**order, kind: [workload]}))
         try:
-            reservation = Order(served, (named / "order.yaml").read_text(), "order.yaml", int(time.time())).reservation
+            reservation = FileOrder(
+                served, (named / "order.yaml").read_text(), "order.yaml", int(time.time())
+            ).reservation
             served.reservation_register(reservation=reservation, dry_run=True)
         except InputError:
             return False

@@ -14,7 +14,7 @@ from support.world import World
 import workloadmanager
 from workloadmanager.common.amounts import size_in
 from workloadmanager.common.text_files import text_of
-from workloadmanager.drafts import Order
+from workloadmanager.drafts import FileOrder
 from workloadmanager.errors import InputError
 from workloadmanager.signing import Key, seal
 
@@ -45,7 +45,7 @@ TEXTS = {"yaml": YAML, "toml": TOML, "json": JSON}
 
 
 def order_in(manager, file, now):
-    return Order(manager, text_of(Path(file).read_bytes(), file), file, now)
+    return FileOrder(manager, text_of(Path(file).read_bytes(), file), file, now)
 
 
 @pytest.fixture(scope="module")

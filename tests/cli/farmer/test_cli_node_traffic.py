@@ -12,13 +12,13 @@ from workloadmanager.errors import InputError, NotFound
 from workloadmanager.node import read_traffic
 from workloadmanager.node.network._destinations import Flow
 from workloadmanager.node.traffic._store import RETENTION, add_flow, ensure_day, erase_old, open_traffic
-from workloadmanager.node.trust._store import Origin, TrustStore
+from workloadmanager.node.trust._store import ReservationIdentity, TrustStore
 
 
 def record(folder, address, ports=(443,)):
     now = int(time.time())
     with closing(TrustStore(folder)), open_traffic(folder) as database:
-        day_id = ensure_day(database, Origin(7, 1, 0), "shop", now)
+        day_id = ensure_day(database, ReservationIdentity(7, 1, 0), "shop", now)
         for port in ports:
             add_flow(database, day_id, "web", Flow("10.1.1.2", address, 6, port, 1, 60, 0), now)
 

@@ -10,7 +10,7 @@ from support.world import key_of
 
 from workloadmanager.cli import main
 from workloadmanager.errors import PermissionDenied
-from workloadmanager.node.trust._verify import Trust
+from workloadmanager.node.trust._verify import SignatureVerifier
 
 OLD, NEW = key_of("alice").public_key, key_of("after the loss")
 
@@ -19,7 +19,7 @@ OLD, NEW = key_of("alice").public_key, key_of("after the loss")
 def is_refused(new_world, folder):
     """A node that runs, and refuses the revision that alice signed with a key from the operator."""
     app = App(new_world)
-    with closing(Trust(new_world.manager, new_world.north.node_id, folder)) as trust:
+    with closing(SignatureVerifier(new_world.manager, new_world.north.node_id, folder)) as trust:
         trust.verify(new_world.polled(new_world.north, app.reservation, cursor=0)[0])
         new_world.call("users_edit", tid=new_world.alice.tid, json=json.dumps({"pubkey": NEW.public_key}))
         new_world.alice = type(new_world.alice)(new_world.alice.tid, NEW)

@@ -20,7 +20,7 @@ from workloadmanager.cli.commands.operator._doctor_checks import (
 )
 from workloadmanager.client import Client
 from workloadmanager.common.mounts import list_mounts
-from workloadmanager.engine import History
+from workloadmanager.engine import HistoryCodec
 from workloadmanager.schema import Registry
 from workloadmanager.server import Gedis, Limits
 
@@ -91,7 +91,7 @@ def set_clock_back(store, seconds):
 
 def let_work_wait(store):
     """Deploy on a node that never fetches its work."""
-    history, now = History(Registry()), int(time.time())
+    history, now = HistoryCodec(Registry()), int(time.time())
 
     def deploy(transaction):
         entry = history.encode(epoch=now - 3 * DAY, call="sign_farmer", who="7", from_state="pay", to_state="deploy")

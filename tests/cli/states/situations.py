@@ -46,14 +46,14 @@ REQUIREMENTS = {"nodes": ["north"], "network": "choir"}
 
 def write_with_up(grid, file):
     sources = drafts.Sources(requirements=drafts.Requirements(**REQUIREMENTS))
-    app = drafts.App(grid.manager, file, "choir.yaml", grid.clock.now, sources, "choir", "")
+    app = drafts.AppDefinition(grid.manager, file, "choir.yaml", grid.clock.now, sources, "choir", "")
     app.find(1)
     return app.plan_order(CUSTOMER).dry_run.reservation.json
 
 
 def write_with_form(grid):
     """The dashboard has no key, so its secrets have no digests."""
-    web = drafts.Container(
+    web = drafts.ContainerRequirements(
         image=drafts.image_address("nginx:1.27"),
         secret_environment={"PASSWORD": "sesame"},
         mounts=[(5, "/data")],

@@ -3,7 +3,7 @@
 import pytest
 from support.composing import problems_of, project_of
 
-from workloadmanager.drafts import Choices, Deployed, folder_at
+from workloadmanager.drafts import Choices, DeployedProject, folder_at
 
 from ..apps import shop_in
 from ..conftest import NODE, TIDS
@@ -153,7 +153,7 @@ def test_a_node_with_shares_needs_an_owner(shop, tmp_path):
 def read_folder(tmp_path, source, share=(), present="/home/alice/app/media"):
     """Return what a mount gets at a computer that has the project elsewhere."""
     text = f"services: {{web: {{image: nginx, volumes: ['{source}:/data']}}}}"
-    deployed = Deployed(folders={"web": {"/data": present}})
+    deployed = DeployedProject(folders={"web": {"/data": present}})
     variables = {"HOME": "/Users/alice", "MEDIA": "/Volumes/media"}
     more = {"environ": variables, "choices": Choices(share=share), "find_deployed": lambda _: deployed}
     return project_of(text, folder_at(tmp_path), **more).services["web"].folders.get("/data")
@@ -172,7 +172,7 @@ def test_a_folder_of_the_project_is_shared_by_its_place(tmp_path):
 @pytest.mark.parametrize("source", ["./films", "/srv/films"])
 def test_an_edit_to_a_folder_that_is_not_shared_is_refused(source):
     text = f"services: {{web: {{image: nginx, volumes: ['{source}:/data']}}}}"
-    deployed = Deployed(folders={"web": {"/data": "/srv/media"}})
+    deployed = DeployedProject(folders={"web": {"/data": "/srv/media"}})
     (refusal,) = problems_of(text, find_deployed=lambda _: deployed)
     assert "would replace /srv/media" in refusal.message
 

@@ -4,7 +4,7 @@ import pytest
 from support.composing import problems_of, project_of
 from support.steps.compose_builds import CODE, REGISTRY, compose, read_web
 
-from workloadmanager.drafts import Choices, Deployed
+from workloadmanager.drafts import Choices, DeployedProject
 
 
 def test_arguments_are_interpolated_and_one_that_is_unset_keeps_the_default_of_the_dockerfile():
@@ -73,7 +73,7 @@ def test_mounted_code_is_copied_to_the_node_unless_the_built_stage_has_it_there(
 
 
 def test_a_volume_or_a_copy_that_a_reservation_has_is_not_taken_away():
-    deployed = Deployed(volumes=["web.app.node_modules.volume"], files={"web": ["/app/Dockerfile"]})
+    deployed = DeployedProject(volumes=["web.app.node_modules.volume"], files={"web": ["/app/Dockerfile"]})
     files = {"Dockerfile": CODE["Dockerfile"]}
     web = read_web("{build: ., volumes: ['.:/app', /app/node_modules]}", files, find_deployed=lambda _: deployed)
     assert (list(web.files), list(web.volumes)) == (["/app/Dockerfile"], ["/app/node_modules"])
@@ -85,6 +85,6 @@ def test_a_mistyped_mount_to_skip_gets_a_note():
 
 
 def test_without_its_dockerfile_a_mount_of_the_code_stays_left_out():
-    deployed = Deployed(code_folders={"web": ["/app"]})
+    deployed = DeployedProject(code_folders={"web": ["/app"]})
     web = read_web("{build: ., volumes: ['.:/app']}", find_deployed=lambda _: deployed)
     assert (web.volumes, web.code_folders) == ({}, ["/app"])

@@ -6,7 +6,7 @@ import pytest
 from support.composing import problems_of
 from support.steps.compose_builds import CODE, REGISTRY, compose, read_web
 
-from workloadmanager.drafts import Deployed
+from workloadmanager.drafts import DeployedProject
 
 LARGE = "x" * 200_000
 WEB = "{build: ., volumes: ['./src/:/app/src']}"
@@ -47,7 +47,7 @@ def test_a_small_mount_is_copied_although_the_image_has_it_and_is_guarded_as_a_l
 
 
 def test_a_pasted_file_neither_drops_such_a_copy_nor_makes_it_a_volume():
-    deployed = Deployed(files={"web": ["/app/src/large.js"]}, code_folders={"web": ["/app/src"]})
+    deployed = DeployedProject(files={"web": ["/app/src/large.js"]}, code_folders={"web": ["/app/src"]})
     web = read_web(WEB, {}, find_deployed=lambda _: deployed, may_keep=True)
     assert (list(web.copies), web.volumes, web.code_folders) == (["/app/src"], {}, ["/app/src"])
 
@@ -62,7 +62,7 @@ def test_what_may_be_data_is_left_out_only_at_her_word(file):
 
 
 def test_copies_that_the_app_may_have_written_to_are_not_dropped_when_their_folder_grows():
-    deployed = Deployed(files={"web": ["/app/src/db.sqlite3"]})
+    deployed = DeployedProject(files={"web": ["/app/src/db.sqlite3"]})
     assert "skip_mounts" in refuse_web(WEB, CODE, find_deployed=lambda _: deployed)
 
 

@@ -6,7 +6,7 @@ import time
 import pytest
 from support.composing import problems_of, project_of
 
-from workloadmanager.drafts import App, Customer, Sources
+from workloadmanager.drafts import AppDefinition, Customer, Sources
 from workloadmanager.signing import Key
 
 ALICE, LARGE = Key(bytes([1]) * 32), Key(bytes([9]) * 32)
@@ -44,6 +44,6 @@ def test_the_largest_project_that_is_read_passes_at_a_server(manager, maximum, m
     )
     assert problems_of(too_large, FILES, environ=environ)[0].path.startswith("services")
     project = project_of(largest, FILES, environ=environ)
-    app = App(manager, project, "compose.yaml", int(time.time()), Sources(), "large", "")
+    app = AppDefinition(manager, project, "compose.yaml", int(time.time()), Sources(), "large", "")
     dry_run = app.plan_order(Customer(1, ALICE)).dry_run.reservation
     assert len(dry_run.data_reservation.containers) == len(project.services)

@@ -5,7 +5,7 @@ import json
 import pytest
 from support.composing import project_of
 
-from workloadmanager.drafts import Choices, Deployed, folder_at
+from workloadmanager.drafts import Choices, DeployedProject, folder_at
 
 MOVING_IN = Choices(from_docker=True)
 SHARED = """services:
@@ -18,7 +18,7 @@ FILES = {"data/db.sqlite3": "rows", "conf/nginx.conf": "listen 80"}
 
 def test_a_folder_to_which_any_service_writes_is_a_volume_of_all_and_stays_one():
     first = project_of(SHARED, FILES, choices=MOVING_IN)
-    later = project_of(SHARED, FILES, find_deployed=lambda _: Deployed(volumes=first.volumes))
+    later = project_of(SHARED, FILES, find_deployed=lambda _: DeployedProject(volumes=first.volumes))
     for project in (first, later):
         proxy = project.services["proxy"]
         assert (proxy.volumes, proxy.copies) == ({"/srv": "data.folder"}, {"/etc/nginx": "./conf"})
@@ -60,7 +60,7 @@ def list_volumes(sources, home="/home/alice", deployed=None, folder=None):
     named = zip("abc", sources, strict=False)
     services = {name: {"image": "notes", "volumes": [f"{source}:/data"]} for name, source in named}
     mounts = {name: {"/data": volume} for name, volume in (deployed or {}).items()}
-    present = Deployed(volumes=list((deployed or {}).values()), mounts=mounts)
+    present = DeployedProject(volumes=list((deployed or {}).values()), mounts=mounts)
     text = json.dumps({"name": "notes", "services": services})
     project = project_of(text, folder, environ={"HOME": home}, find_deployed=lambda _: present)
     volumes = [service.volumes["/data"] for service in project.services.values()]
@@ -107,13 +107,13 @@ def test_a_kept_volume_stays_one_if_this_computer_has_files_at_its_path():
 
 def test_a_new_folder_around_a_copied_file_becomes_a_volume():
     text = "services: {web: {image: notes, volumes: ['/srv/data:/data', './conf/nginx.conf:/data/a.conf']}}"
-    project = project_of(text, FILES, find_deployed=lambda _: Deployed(files={"web": ["/data/a.conf"]}))
+    project = project_of(text, FILES, find_deployed=lambda _: DeployedProject(files={"web": ["/data/a.conf"]}))
     assert project.services["web"].volumes == {"/data": "srv.data.host"}
 
 
 def deployed_as(project):
     services = project.services.values()
-    return Deployed(
+    return DeployedProject(
         volumes=list(project.volumes),
         files={service.name: list(service.files) for service in services},
         mounts={service.name: service.volumes for service in services},
@@ -124,7 +124,7 @@ def deployed_as(project):
 def mounting(files=None, earlier=None, *, choices=None, environ=None, **mounts):
     """Return a project with some services, which may be deployed already as an ``earlier`` one."""
     text = json.dumps({"services": {name: {"image": "notes", "volumes": listed} for name, listed in mounts.items()}})
-    present = deployed_as(earlier) if earlier else Deployed()
+    present = deployed_as(earlier) if earlier else DeployedProject()
     return project_of(
         text, files or {}, choices=choices or Choices(), environ=environ or {}, find_deployed=lambda _: present
     )

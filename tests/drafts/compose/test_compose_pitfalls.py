@@ -3,7 +3,7 @@
 import pytest
 from support.composing import project_of, service_with
 
-from workloadmanager.drafts import Deployed
+from workloadmanager.drafts import DeployedProject
 
 
 def notes_of(text, files=None, **more):
@@ -26,8 +26,8 @@ def test_a_new_service_gets_the_memory_for_its_heap(fields, memory):
 def test_memory_that_was_stated_or_paid_for_stays_with_a_note_if_the_heap_does_not_fit():
     text = service_with("environment: {JAVA_OPTS: -Xmx2g}")
     assert "but has 512 MiB of memory" in notes_of(text + "    mem_limit: 512m")
-    assert "but has 1024 MiB of memory" in notes_of(text, find_deployed=lambda _: Deployed(memory={"web": 1024}))
-    assert notes_of(text, find_deployed=lambda _: Deployed(memory={"web": 4096})) == ""
+    assert "but has 1024 MiB of memory" in notes_of(text, find_deployed=lambda _: DeployedProject(memory={"web": 1024}))
+    assert notes_of(text, find_deployed=lambda _: DeployedProject(memory={"web": 4096})) == ""
 
 
 def test_ports_for_mail_and_games_get_a_note_and_those_of_websites_and_databases_do_not():

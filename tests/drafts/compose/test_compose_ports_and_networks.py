@@ -3,7 +3,7 @@
 import pytest
 from support.composing import one, problems_of, project_of, service_with
 
-from workloadmanager.drafts import Choices, Deployed
+from workloadmanager.drafts import Choices, DeployedProject
 
 SSH = {"222/tcp": 22}
 
@@ -75,7 +75,7 @@ def test_the_key_counts_unless_there_are_flags_and_passes_over_other_profiles(ke
     ],
 )
 def test_without_a_list_an_open_line_follows_the_file_and_no_other_one_opens(lines, opened):
-    assert one(f"ports: [{lines}]", find_deployed=lambda _: Deployed(ports={"web": SSH})).open_ports == opened
+    assert one(f"ports: [{lines}]", find_deployed=lambda _: DeployedProject(ports={"web": SSH})).open_ports == opened
 
 
 def write_networks(listed, declared):
@@ -104,13 +104,13 @@ def list_members(project):
 def test_the_services_that_list_a_network_join_it_and_stay_without_the_flag(listed, declared, flag, members):
     text = write_networks(listed, declared)
     project = project_of(text, choices=Choices(join=[flag]))
-    deployed = Deployed(networks={name: service.shared_networks for name, service in project.services.items()})
+    deployed = DeployedProject(networks={name: service.shared_networks for name, service in project.services.items()})
     assert list_members(project) == list_members(project_of(text, find_deployed=lambda _: deployed)) == members
     assert list_members(project_of(text)) == []
 
 
 def test_a_network_that_is_taken_out_of_the_file_gets_no_further_service():
-    deployed = Deployed(networks={"web": ["lan"], "job": []})
+    deployed = DeployedProject(networks={"web": ["lan"], "job": []})
     assert list_members(project_of(write_networks("", ""), find_deployed=lambda _: deployed)) == ["web@lan"]
 
 

@@ -3,7 +3,7 @@
 import pytest
 from support.composing import one, problems_of, project_of, service_with
 
-from workloadmanager.drafts import Choices, Deployed
+from workloadmanager.drafts import Choices, DeployedProject
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,7 @@ def test_a_service_of_another_profile_is_kept_apart_before_it_runs():
 
 
 def test_a_network_keeps_its_number_and_a_new_one_gets_none_that_running_containers_have():
-    running = Deployed(segments={"side": 0, "gone": 1})
+    running = DeployedProject(segments={"side": 0, "gone": 1})
     found = read_networks({"a": "front", "b": "side"}, find_deployed=lambda _: running)
     assert found == {"a": ({"front": 2}, False), "b": ({"side": 0}, False)}
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 from support.composing import problems_of, project_of, service_with
 
-from workloadmanager.drafts import Deployed, folder_at
+from workloadmanager.drafts import DeployedProject, folder_at
 from workloadmanager.drafts.building._folders import pack_folders
 from workloadmanager.drafts.building._key_files import KeyDetector
 from workloadmanager.drafts.compose import read_project_spec
@@ -35,7 +35,7 @@ class Clone:
             (self.path / name).chmod(mode)
 
     def read(self, deployed=None, text=DATA):
-        found = deployed or Deployed()
+        found = deployed or DeployedProject()
         self.project = project_of(text, folder_at(self.path), find_deployed=lambda _: found, may_keep=True)
         self.packed = pack_folders(self.project, folder_at(self.path), b"seed", KeyDetector())
         self.notes = " ".join(note.message for note in self.project.notes)
@@ -51,7 +51,7 @@ def clone(tmp_path, monkeypatch):
 def running(*sent, has_data, **more):
     """An app whose volume has got some sealed files."""
     paths = [f"/data/{path}" for path in sent]
-    return Deployed(
+    return DeployedProject(
         volumes={"data.folder"},
         mounts={"web": {"/data": "data.folder"}},
         files={"web": paths},

@@ -96,7 +96,7 @@ def test_only_a_new_restore_is_called_one(new_world):
 
 
 def test_signers_of_an_order_read_both_options():
-    options = rules.WorkloadOptions(backup=rules.Backup(REPOSITORY), restore=rules.Restore(**RESTORE))
+    options = rules.WorkloadOptions(backup=rules.BackupOptions(REPOSITORY), restore=rules.RestoreRequest(**RESTORE))
     labels = dict(rules.describe_options(options))
     assert labels["restore"].startswith("revision 2 REPLACES THE DATA")
     assert REPOSITORY in labels["backups"]

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from workloadmanager.node.backups._app import App
+from workloadmanager.node.backups._app import NodeApp
 from workloadmanager.node.backups._state import BegunUpdate
 from workloadmanager.node.backups._updates import find_failed_update, record_failed_updates
 from workloadmanager.node.system._exits import record_exit, record_start
@@ -14,7 +14,7 @@ from workloadmanager.node.system._migrations import note_start, note_success
 from workloadmanager.node.system._podman import ContainerState
 from workloadmanager.node.system._workload import LocalWorkload
 from workloadmanager.node.tasks._task import Tasks
-from workloadmanager.node.trust._store import Origin
+from workloadmanager.node.trust._store import ReservationIdentity
 
 
 @pytest.fixture
@@ -32,7 +32,7 @@ def web(tmp_path):
 def start_agent(web):
     """Return the app of a service, as a new agent has it."""
     tasks = Tasks(threading.Condition(), threading.Event())
-    return App(Origin(1, 1, 0), None, web.folder.parent, tasks, tasks.notify)
+    return NodeApp(ReservationIdentity(1, 1, 0), None, web.folder.parent, tasks, tasks.notify)
 
 
 def test_a_new_agent_knows_that_an_update_has_failed_until_that_is_ready(web):

@@ -15,7 +15,7 @@ from workloadmanager.node.system._exits import load_runs, record_exit, record_ki
 from workloadmanager.node.system._log_quote import quote_log  # private: these languages have no images here
 from workloadmanager.node.system._podman import ContainerState, Podman  # private: as above
 from workloadmanager.node.system._process import Timeouts  # private: as above
-from workloadmanager.node.system._workload import LocalWorkload, Record  # private: as above
+from workloadmanager.node.system._workload import LocalWorkload, VersionRecord  # private: as above
 from workloadmanager.node.tasks._task import KeyedSemaphore, Tasks, UpdatePolicy  # private: as above
 from workloadmanager.rules import Healthcheck, append_log_lines, split_log_lines
 
@@ -75,7 +75,7 @@ def test_a_node_counts_all_restarts_and_keeps_ten_exits(workload):
 
 def test_a_program_that_was_started_in_an_earlier_boot_was_interrupted_whatever_the_clock_says(workload):
     """A machine without a battery for its clock begins its next boot at the time of its shutdown, or before that."""
-    workload.save_record(Record(boot_id="an earlier one"))
+    workload.save_record(VersionRecord(boot_id="an earlier one"))
     record_start(workload, ContainerState())
     record_exit(workload, ContainerState(exit_code=0, finished=int(time.time())))
     assert [each.code for each in load_runs(workload).exits] == [None]
@@ -112,7 +112,7 @@ def watching(workload, record, age, trial=None, *, has_data=False, check=None):
 
 @pytest.mark.parametrize(("age", "state"), [(200, "pending"), (301, "failed")])
 def test_a_new_container_has_five_minutes_to_open_its_published_port_and_is_watched_further(workload, age, state):
-    with watching(workload, Record(awaits_ports=True), age) as task:
+    with watching(workload, VersionRecord(awaits_ports=True), age) as task:
         assert (task.state, "listen on 0.0.0.0:" in task.status.message, task.is_finished) == (state, True, False)
 
 
@@ -121,7 +121,7 @@ def test_a_new_container_has_five_minutes_to_open_its_published_port_and_is_watc
 @pytest.mark.parametrize(("age", "state"), [(200, "pending"), (301, "failed")])
 def test_a_short_health_check_does_not_cut_those_five_minutes(workload, age, state, has_data, trial):
     check = Healthcheck(("CMD", "false"), interval=3, timeout=1, start_period=3, start_interval=1, retries=3)
-    with watching(workload, Record(awaits_ports=True), age, trial, has_data=has_data, check=check) as task:
+    with watching(workload, VersionRecord(awaits_ports=True), age, trial, has_data=has_data, check=check) as task:
         until(lambda: task.state == state, "the verdict")
         assert task.is_late == (has_data and state == "failed")
 
@@ -129,25 +129,27 @@ def test_a_short_health_check_does_not_cut_those_five_minutes(workload, age, sta
 @pytest.mark.parametrize("age", [1, 301])
 def test_a_node_names_the_ports_that_are_open_in_place_of_the_published_one(workload, monkeypatch, age):
     monkeypatch.setattr("workloadmanager.node.containers._probes._listening", lambda _: iter([443, 80, 80]))
-    with watching(workload, Record(awaits_ports=True), age) as task:
+    with watching(workload, VersionRecord(awaits_ports=True), age) as task:
         assert "; it listens on 80, 443" in task.status.message
 
 
 def test_a_published_port_that_opens_between_two_looks_is_not_named_as_another_one(workload, monkeypatch):
     monkeypatch.setattr("workloadmanager.node.containers._watcher.find_closed_ports", lambda *_: {8080})
     monkeypatch.setattr("workloadmanager.node.containers._probes._listening", lambda _: iter([8080]))
-    with watching(workload, Record(awaits_ports=True), 1) as task:
+    with watching(workload, VersionRecord(awaits_ports=True), 1) as task:
         assert task.status.message.endswith("0.0.0.0:8080, which is published")
 
 
 def test_a_revision_that_never_opens_its_published_port_fails_its_trial(workload):
-    with watching(workload, Record(awaits_ports=True), 301, UpdatePolicy(10, has_to_end=False)) as task:
+    with watching(workload, VersionRecord(awaits_ports=True), 301, UpdatePolicy(10, has_to_end=False)) as task:
         until(lambda: task.is_finished, "the end of the trial")
         assert "it does not listen on its published port" in task.status.message
 
 
 def test_such_a_revision_is_only_late_if_it_has_data(workload):
-    with watching(workload, Record(awaits_ports=True), 301, UpdatePolicy(10, has_to_end=False), has_data=True) as task:
+    with watching(
+        workload, VersionRecord(awaits_ports=True), 301, UpdatePolicy(10, has_to_end=False), has_data=True
+    ) as task:
         assert (task.status.message.startswith("it is late: "), task.is_finished) == (True, False)
 
 
@@ -160,7 +162,7 @@ def test_each_retry_of_a_command_gets_a_longer_timeout_until_an_hour_has_passed_
 
 
 def test_a_container_that_an_earlier_node_started_runs_on_with_a_closed_port(workload):
-    with watching(workload, Record(is_prepared=True), 301) as task:
+    with watching(workload, VersionRecord(is_prepared=True), 301) as task:
         assert task.status == ("ok", "", "")
 
 

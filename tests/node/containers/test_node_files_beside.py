@@ -3,7 +3,7 @@
 import pytest
 
 from workloadmanager.node.files._files_beside import forget_files_beside, list_files_beside
-from workloadmanager.node.files._wal_locations import Loan, LogPlace, change_loans
+from workloadmanager.node.files._wal_locations import WalLease, WalLocation, change_leases
 from workloadmanager.node.system._workload import LocalWorkload
 
 DATABASE = "/app/app.db"
@@ -20,8 +20,8 @@ def describe_version(home, since, *mountpoints):
 def start_first_version(home):
     """Return a container with a mounted database, and the folder of that in its root."""
     workload = describe_version(home, 0, DATABASE)
-    with change_loans(workload) as loans:
-        loans[DATABASE] = Loan("1-2", LogPlace("root", "0", DATABASE), ("web", DATABASE))
+    with change_leases(workload) as leases:
+        leases[DATABASE] = WalLease("1-2", WalLocation("root", "0", DATABASE), ("web", DATABASE))
     folder = workload.root_folders["UpperDir"] / "app"
     folder.mkdir(parents=True)
     return workload, folder

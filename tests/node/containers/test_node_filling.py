@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from workloadmanager.node.containers._volume_populate import make_folder
-from workloadmanager.node.files.syncing._merge import Filling
+from workloadmanager.node.files.syncing._merge import VolumeMerge
 from workloadmanager.node.files.syncing._sent_files import SentFiles
 from workloadmanager.rules import File
 from workloadmanager.rules.hosting._data_layout import RECORD_FOLDER
@@ -31,7 +31,7 @@ class Volume:
         self.root = Path(root)
 
     def merge(self, version, files, service="web", services=("web", "worker")):
-        filling = Filling(self.root, service, version, os.getuid())
+        filling = VolumeMerge(self.root, service, version, os.getuid())
         filling.take_over(services)
         filling.merge(SentFiles.of({path: File(content) for path, content in files.items()}))
         return filling.list_conflicts()
@@ -208,7 +208,7 @@ def test_only_what_a_program_has_written_and_her_new_file_lacks_is_a_clash(volum
     volume.write("app.db", DATABASE)
     second = dict.fromkeys([*first, "made", "new"], b"2") | {"fetched": b"program", "unchanged": b"1"}
     digests = SentFiles.of({path: File(content) for path, content in second.items()}).digests
-    assert Filling(volume.root, "web", "2", os.getuid()).list_clashes(digests) == ["written", "made"]
+    assert VolumeMerge(volume.root, "web", "2", os.getuid()).list_clashes(digests) == ["written", "made"]
 
 
 def test_a_failed_update_leaves_the_files_of_the_program_that_she_has_fetched_and_sent(volume):

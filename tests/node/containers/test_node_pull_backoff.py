@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from workloadmanager.node.containers._pull_backoff import PullBackoff
-from workloadmanager.node.containers._registries import NotServed
+from workloadmanager.node.containers._registries import ImageNotServed
 from workloadmanager.node.system._workload import LocalWorkload
 
 WEB = LocalWorkload("7-1", "container", "1", {}, "web", Path("web"))
@@ -39,7 +39,7 @@ def test_an_image_that_cannot_run_is_downloaded_ever_more_rarely_and_the_reason_
 
 
 def test_a_registry_that_is_down_is_asked_at_each_attempt():
-    assert len(Puller().fail_for(60, NotServed("it does not answer"))) == 12
+    assert len(Puller().fail_for(60, ImageNotServed("it does not answer"))) == 12
 
 
 def test_a_revision_or_a_retry_is_pulled_at_once():

@@ -9,9 +9,9 @@ from workloadmanager.node import GatewayOptions
 from workloadmanager.node.gateway._claims import Claims
 from workloadmanager.node.gateway._gateway import Gateway
 from workloadmanager.node.system._workload import LocalWorkload
-from workloadmanager.rules import Route
+from workloadmanager.rules import PublishedRoute
 
-CHOIR = Route("choir.gw.example", "10.1.1.2", 80)
+CHOIR = PublishedRoute("choir.gw.example", "10.1.1.2", 80)
 
 
 def network(folder, name="wm-1-1", customer="7", publish=()):
@@ -69,7 +69,7 @@ def test_no_port_is_given_again_soon_after_a_deletion_a_change_or_a_restart(tmp_
     ports, alices, bobs = [], network(tmp_path), network(tmp_path, "wm-2-1", "8")
     for workload, routes in (
         (alices, [CHOIR]),
-        (alices, [Route(CHOIR.name, CHOIR.address, 81)]),
+        (alices, [PublishedRoute(CHOIR.name, CHOIR.address, 81)]),
         (alices, []),
         (bobs, [CHOIR]),
     ):

@@ -8,7 +8,7 @@ from support.waiting import TIMEOUT
 
 from workloadmanager.client import InProgress
 from workloadmanager.node.gateway import _publisher
-from workloadmanager.rules import Route
+from workloadmanager.rules import PublishedRoute
 
 
 class Gateway:
@@ -19,7 +19,7 @@ class Gateway:
     lookups = 0
 
     def read(self, _workload):
-        return [Route("choir.example", "10.1.1.2", 80)], []
+        return [PublishedRoute("choir.example", "10.1.1.2", 80)], []
 
     def blocker_of(self, _key):
         return "", False

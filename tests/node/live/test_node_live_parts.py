@@ -6,10 +6,10 @@ import msgspec
 from support.waiting import until
 
 from workloadmanager.errors import InputError, NotFound
-from workloadmanager.node.live import Questions
+from workloadmanager.node.live import QuestionHandler
 from workloadmanager.node.live._answers import read_log
 from workloadmanager.node.live._samples import Sample, append_sample, read_samples
-from workloadmanager.rules.hosting._grants import Grant
+from workloadmanager.rules.hosting._grants import NodeQueryGrant
 
 DAY = 86_400
 
@@ -21,7 +21,7 @@ def write_log(path, *pieces):
 
 
 def grant(**fields):
-    return Grant("north", "1-1", 0, "", **fields)
+    return NodeQueryGrant("north", "1-1", 0, "", **fields)
 
 
 def test_samples_of_two_days_stay_small_and_keep_the_peaks_of_the_last_one(tmp_path):
@@ -77,10 +77,10 @@ class OlderServer:
 
 def test_a_node_tries_the_mailbox_of_an_older_server_once_and_says_nothing(tmp_path, key, caplog):
     server = OlderServer()
-    with closing(Questions(server, key(1), tmp_path, None)) as questions:
+    with closing(QuestionHandler(server, key(1), tmp_path, None)) as questions:
         questions.check_soon()
         until(lambda: server.calls)
-    with closing(Questions(server, key(1), tmp_path, None)) as questions:
+    with closing(QuestionHandler(server, key(1), tmp_path, None)) as questions:
         for _ in range(3):
             assert questions.wait_for_workloads(0, 5) is None
             questions.check_soon()

@@ -17,11 +17,11 @@ from support.machines.public import Gateway
 from support.waiting import until
 
 from workloadmanager.node.doctor._machine import check_firewall
-from workloadmanager.node.firewalls._openings import Needs, find_blockages, open_blockages
+from workloadmanager.node.firewalls._openings import RequiredTraffic, find_blockages, open_blockages
 
 pytestmark = pytest.mark.node
 
-WEB = Needs([80], has_containers=False)
+WEB = RequiredTraffic([80], has_containers=False)
 BANNED = f"{FAR}.66"
 
 

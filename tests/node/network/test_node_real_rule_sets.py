@@ -21,9 +21,9 @@ from support.machines.hosts import NEAR
 from support.programs import require_programs
 from support.waiting import until
 
-from workloadmanager.host import State
+from workloadmanager.host import CheckState
 from workloadmanager.node.doctor._machine import check_firewall
-from workloadmanager.node.firewalls._openings import Needs, Openings, find_blockages
+from workloadmanager.node.firewalls._openings import FirewallOpenings, RequiredTraffic, find_blockages
 
 pytestmark = pytest.mark.node
 
@@ -281,9 +281,9 @@ def test_visitors_get_in_exactly_if_the_doctor_says_so_and_nobody_who_is_banned(
 
     with_containers = SSH._replace(has_containers=True, nameserver="127.0.0.53")
     with server.host.network():
-        Openings().sync(with_containers)
+        FirewallOpenings().sync(with_containers)
         assert check_firewall(with_containers).sentence == ALL_IS_WELL
-        Openings().sync(Needs(has_containers=False))
+        FirewallOpenings().sync(RequiredTraffic(has_containers=False))
     check(is_open=rules.is_open)
 
 
@@ -354,7 +354,7 @@ def test_where_the_rules_cannot_be_evaluated_the_doctor_says_so_and_nothing_coun
     server.type(script)
     admitted = server.list_admitted()
     server.open_ports()
-    assert ask_doctor(server).state is State.warning
+    assert ask_doctor(server).state is CheckState.warning
     assert ask_doctor(server).sentence.startswith(NOT_CLEAR)
     assert admitted or not server.list_admitted()
     with server.host.network():
@@ -366,7 +366,7 @@ def test_the_doctor_names_a_port_that_only_some_visitors_reach(server):
     assert server.list_admitted(EVERYBODY - {STRANGER}) == EVERYBODY - {STRANGER}
     doctor = ask_doctor(server)
     assert (doctor.state, doctor.sentence) == (
-        State.ok,
+        CheckState.ok,
         "your rules let only some visitors reach TCP 2222 (in iptables)",
     )
 
@@ -385,7 +385,7 @@ def test_a_rule_that_an_earlier_release_has_added_with_nft_beside_tailscale_is_r
     server.type(RHEL + TAILSCALE_WITH_NFT + nft(released))
     assert server.list_admitted({OFFICE, STRANGER}) == {OFFICE, STRANGER}
     with server.host.network():
-        Openings().sync(Needs(has_containers=False))
+        FirewallOpenings().sync(RequiredTraffic(has_containers=False))
     assert not server.list_admitted()
 
 

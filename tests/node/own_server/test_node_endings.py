@@ -12,7 +12,7 @@ from support.machines.releases import install_release
 from support.machines.repositories import LOGIN, RestServer
 from support.waiting import until
 
-from workloadmanager.node._trials import plan_trial  # private: a real node needs minutes for these cases
+from workloadmanager.node._update_policies import plan_trial  # private: a real node needs minutes for these cases
 from workloadmanager.node.system._exits import (  # private: as above
     forget_end,
     ignore_end,
@@ -22,7 +22,7 @@ from workloadmanager.node.system._exits import (  # private: as above
 )
 from workloadmanager.node.system._podman import ContainerState  # private: as above
 from workloadmanager.node.system._process import BOOT_ID  # private: as above
-from workloadmanager.node.system._workload import LocalWorkload, Record  # private: as above
+from workloadmanager.node.system._workload import LocalWorkload, VersionRecord  # private: as above
 
 THIS_BOOT = BOOT_ID.read_text(encoding="ascii")
 
@@ -52,16 +52,16 @@ def judge(workload, code, *, is_public=False):
 def test_the_policy_decides_what_follows_code_0_code_1_and_code_0_of_a_public_service(tmp_path, restart, outcomes):
     workload = make_workload(tmp_path, restart=restart)
     for (code, is_public), outcome in zip([(0, False), (1, False), (0, True)], outcomes, strict=True):
-        workload.save_record(Record(boot_id=THIS_BOOT))
+        workload.save_record(VersionRecord(boot_id=THIS_BOOT))
         assert judge(workload, code, is_public=is_public) == outcome
 
 
 @pytest.mark.parametrize("restart", ["unless-done", "on-failure"])
 def test_code_0_is_no_result_after_a_shutdown_or_a_stop_by_the_node(tmp_path, restart):
     workload = make_workload(tmp_path, restart=restart)
-    workload.save_record(Record(boot_id="an earlier one"))
+    workload.save_record(VersionRecord(boot_id="an earlier one"))
     assert judge(workload, 0) == "restarts"
-    workload.save_record(Record(boot_id=THIS_BOOT))
+    workload.save_record(VersionRecord(boot_id=THIS_BOOT))
     ignore_end(workload)
     assert judge(workload, 0) == "restarts"
 
@@ -69,7 +69,9 @@ def test_code_0_is_no_result_after_a_shutdown_or_a_stop_by_the_node(tmp_path, re
 def test_each_failure_counts_once_and_a_restart_by_hand_begins_anew(tmp_path):
     workload = make_workload(tmp_path, restart="on-failure", max_restarts=2)
     for outcome in ("restarts", "restarts", "failed"):
-        workload.save_record(Record(boot_id=THIS_BOOT, failed_runs=(workload.load_record() or Record()).failed_runs))
+        workload.save_record(
+            VersionRecord(boot_id=THIS_BOOT, failed_runs=(workload.load_record() or VersionRecord()).failed_runs)
+        )
         assert [judge(workload, 1), judge(workload, 1)] == [outcome, outcome]  # the next task finds the same container
     assert workload.load_record().failure == "it ended, and has failed 3 times, so it is not restarted"
     forget_end(workload)
@@ -79,11 +81,11 @@ def test_each_failure_counts_once_and_a_restart_by_hand_begins_anew(tmp_path):
 @pytest.mark.parametrize(
     ("earlier", "codes", "has_to_stay"),
     [
-        (Record(is_prepared=True), [], True),
-        (Record(is_prepared=True, is_server=True), [1], True),
-        (Record(is_prepared=True, is_done=True), [], False),
-        (Record(is_prepared=True), [1], False),
-        (Record(is_prepared=True, is_server=True), [0], False),
+        (VersionRecord(is_prepared=True), [], True),
+        (VersionRecord(is_prepared=True, is_server=True), [1], True),
+        (VersionRecord(is_prepared=True, is_done=True), [], False),
+        (VersionRecord(is_prepared=True), [1], False),
+        (VersionRecord(is_prepared=True, is_server=True), [0], False),
     ],
     ids=["running", "crashed server", "done", "failing job", "looping job"],
 )

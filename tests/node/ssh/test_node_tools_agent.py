@@ -6,11 +6,11 @@ from contextlib import closing
 import pytest
 from support.world import key_of
 
-from workloadmanager.node.ssh._inside import Inside
-from workloadmanager.node.ssh._keys import Keys
-from workloadmanager.node.ssh._logins import Logins
+from workloadmanager.node.ssh._keys import CustomerKeys
+from workloadmanager.node.ssh._logins import SshLogins
 from workloadmanager.node.ssh._messages import Connect, LogIn, Run, Sign
-from workloadmanager.node.trust._store import Origin, TrustStore
+from workloadmanager.node.ssh._workload_access import WorkloadAccess
+from workloadmanager.node.trust._store import ReservationIdentity, TrustStore
 
 NODE, ALICE, BOB = map(key_of, ("node", "alice", "bob"))
 
@@ -20,9 +20,9 @@ def logins(tmp_path):
     """Those of a node that has verified 7-2 of alice, and does not run it any more."""
     with closing(TrustStore(tmp_path)) as store, store.transaction():
         store.pin(1, ALICE.public_key)
-        store.keep_workload("7-2", Origin(7, 1, 1000))
-    with closing(Keys(None, tmp_path)) as keys:
-        yield Logins(NODE, Inside([], None, threading.Event(), None), keys)
+        store.keep_workload("7-2", ReservationIdentity(7, 1, 1000))
+    with closing(CustomerKeys(None, tmp_path)) as keys:
+        yield SshLogins(NODE, WorkloadAccess([], None, threading.Event(), None), keys)
 
 
 def request_of(user):

@@ -10,7 +10,7 @@ from support.revisions import App, container
 from support.world import key_of, node
 
 from workloadmanager.errors import PermissionDenied, Unavailable
-from workloadmanager.node.trust._verify import Trust, known_customer, trust_key
+from workloadmanager.node.trust._verify import SignatureVerifier, known_customer, trust_key
 from workloadmanager.rules import with_fields
 from workloadmanager.schema import to_dict
 from workloadmanager.signing import seal, sign, sign_user
@@ -83,7 +83,7 @@ def start(server, tmp_path):
     started = []
 
     def start_one():
-        started.append(Trust(server, server.world.north.node_id, tmp_path))
+        started.append(SignatureVerifier(server, server.world.north.node_id, tmp_path))
         return started[-1]
 
     yield start_one
@@ -436,5 +436,8 @@ def test_the_text_is_gone_from_the_disk_with_the_last_workload_and_is_fetched_fo
 
 def test_a_damaged_file_stops_the_node_rather_than_its_checks(server, tmp_path):
     (tmp_path / "trust").write_bytes(b"not a database" * 100)
-    with pytest.raises(Unavailable, match="trust cannot be used"), closing(Trust(server, "north", tmp_path)):
+    with (
+        pytest.raises(Unavailable, match="trust cannot be used"),
+        closing(SignatureVerifier(server, "north", tmp_path)),
+    ):
         pass

@@ -50,7 +50,9 @@ class Choir(App):
             drafts.read_compose(text, "compose.yaml", None, variables, may_keep=True) if "services:" in text else text
         )
         sources = drafts.Sources(variables=variables)
-        app = drafts.App(self.world.manager, read, "file.yaml", self.world.clock.now, sources, "choir", "choir")
+        app = drafts.AppDefinition(
+            self.world.manager, read, "file.yaml", self.world.clock.now, sources, "choir", "choir"
+        )
         app.find(self.customer.tid)
         return app
 

@@ -7,7 +7,7 @@ import pytest
 from workloadmanager import signing
 from workloadmanager.errors import InputError, PermissionDenied, WorkloadManagerError
 from workloadmanager.server import Gedis, read_role
-from workloadmanager.server._access import Access, TooManyRequests  # with a clock of the test
+from workloadmanager.server._access import Authenticator, TooManyRequests  # with a clock of the test
 
 from ..hosting import SECRETS, TCP, command, say, word_of
 
@@ -208,7 +208,7 @@ def test_no_secret_is_ever_shown(secret):
 
 def test_a_minute_after_many_wrong_logins_an_address_is_listened_to_again(seconds):
     """HTTP has no connection that could be closed; a right secret is always taken."""
-    access = Access(SECRETS, (), None, None, seconds)
+    access = Authenticator(SECRETS, (), None, None, seconds)
 
     def log_in(secret=b"wrong"):
         try:

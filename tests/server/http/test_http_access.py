@@ -17,7 +17,7 @@ from workloadmanager.directory._preferences import PREFERENCES, Preferences
 from workloadmanager.errors import WorkloadManagerError
 from workloadmanager.rules import WorkloadKind, digest_of
 from workloadmanager.server import Gedis
-from workloadmanager.server._state import Names
+from workloadmanager.server._state import CommandNames
 from workloadmanager.server.http._table import BASE, TABLE, WITH_BODY
 from workloadmanager.signing import Key, sign, sign_user
 
@@ -113,7 +113,7 @@ users_accept_invitation         yes yes yes yes yes yes yes yes
 
 LINES = {name: cells for name, *cells in map(str.split, MAY.strip().splitlines())}
 
-COMMANDS = {route.name: route.names[0] for route in Names().routes.values()}
+COMMANDS = {route.name: route.names[0] for route in CommandNames().routes.values()}
 
 
 def secret_of(role):

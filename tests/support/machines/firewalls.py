@@ -7,13 +7,13 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 
 from support.programs import lacks
 
-from workloadmanager.node.firewalls._openings import Needs, Openings
+from workloadmanager.node.firewalls._openings import FirewallOpenings, RequiredTraffic
 
 from ..waiting import TIMEOUT, until
 from .hosts import FAR, RANGES, Host, Internet
 from .joining import RentedServer
 
-SSH = Needs([2222], has_containers=False)
+SSH = RequiredTraffic([2222], has_containers=False)
 OFFICE, STRANGER = f"{FAR}.5", f"{FAR}.9"
 OFFICE_6, STRANGER_6 = f"{RANGES[FAR]}5", f"{RANGES[FAR]}9"
 EVERYBODY = {OFFICE, STRANGER, OFFICE_6, STRANGER_6}
@@ -84,9 +84,9 @@ class Server:
     def open_ports(self):
         """Do what a node does, and check that it then leaves the rules alone."""
         with self.host.network():
-            Openings().sync(SSH)
+            FirewallOpenings().sync(SSH)
             rules = self.host.run("nft", "--stateless", "--handle", "list", "ruleset")
-            Openings().sync(SSH)
+            FirewallOpenings().sync(SSH)
         assert self.host.run("nft", "--stateless", "--handle", "list", "ruleset") == rules
 
     def list_admitted(self, expected=(), port=2222):

@@ -22,7 +22,7 @@ class Vault:
         world.call("nodes_update_total_capacity", node_id=self.machine.node_id, resource=total)
         offer_change(world, self.machine)
         spec = drafts.make_store_spec("vault", 500)
-        app = drafts.App(world.manager, spec, "", world.clock.now, drafts.Sources(), "vault", "vault")
+        app = drafts.AppDefinition(world.manager, spec, "", world.clock.now, drafts.Sources(), "vault", "vault")
         app.find(world.alice.tid)
         self.id = app.plan_order(choir.customer, 30 * DAY).sign(world.manager, choir.customer)
         self.reservation = world.call("reservation_get", reservation_id=self.id)

@@ -30,7 +30,7 @@ def forge(new_world):
     customer = drafts.Customer(world.alice.tid, world.alice.key)
     file = GIT % "volumes: [old:/old]" + "volumes: {old: {}}\nx-workloadmanager: {join: [backend]}"
     project = drafts.read_compose(file, "compose.yaml", folder_name="forge")
-    draft = drafts.App(world.manager, project, "", world.clock.now, drafts.Sources(), "forge", "")
+    draft = drafts.AppDefinition(world.manager, project, "", world.clock.now, drafts.Sources(), "forge", "")
     reservation_id = draft.plan_order(customer).sign(world.manager, customer)
     world.sign(world.call("reservation_get", reservation_id=reservation_id), "farmer", world.alice)
 

@@ -29,7 +29,7 @@ def forge(new_world):
     customer = drafts.Customer(world.alice.tid, world.alice.key)
     project = drafts.read_compose(FILE + KEYS, "compose.yaml", folder_name="forge")
     sources = drafts.Sources(requirements=drafts.Requirements(nodes=[world.south.node_id]))
-    draft = drafts.App(world.manager, project, "", world.clock.now, sources, "forge", "")
+    draft = drafts.AppDefinition(world.manager, project, "", world.clock.now, sources, "forge", "")
     reservation_id = draft.plan_order(customer).sign(world.manager, customer)
     world.sign(world.call("reservation_get", reservation_id=reservation_id), "farmer", world.alice)
 

@@ -8,7 +8,7 @@ import pytest
 from support.option_orders import offer
 from support.world import NOW
 
-from workloadmanager.drafts import App, Customer, Sources, read_compose
+from workloadmanager.drafts import AppDefinition, Customer, Sources, read_compose
 from workloadmanager.rules import options_of
 from workloadmanager.signing import unseal
 
@@ -165,7 +165,7 @@ def test_up_finds_the_app_of_a_pasted_file_and_keeps_its_volumes_and_its_passwor
     grid.sign(made, "customer", grid.alice)
     grid.sign(made, "farmer", grid.frank)
     project = read_compose(CHOIR, "compose.yaml", may_keep=True)
-    app = App(grid.manager, project, "compose.yaml", NOW, Sources(), "", "")
+    app = AppDefinition(grid.manager, project, "compose.yaml", NOW, Sources(), "", "")
     assert app.find(grid.alice.tid).id == made.id
     after = json.loads(app.revise(Customer(grid.alice.tid, grid.alice.key), made.id).text)
     assert after["containers"][0]["flist"].endswith(":2.3")

@@ -4,15 +4,15 @@ from collections.abc import Sequence
 
 from ... import rules
 from ...errors import NotFound
-from ...rules.status._entrances import Entrances, OpenPort, find_entrances
+from ...rules.status._endpoints import AppEndpoints, OpenPort, find_entrances
 from ..runtime._context import Context
 from ._relatives import read_site_statuses
 from ._status import read_running_options
 
 
 def read_entrances_of(
-    context: Context, case: rules.Case, statuses: Sequence[rules.WorkloadStatus], *, with_ports: bool = True
-) -> Entrances:
+    context: Context, case: rules.ReservationState, statuses: Sequence[rules.WorkloadStatus], *, with_ports: bool = True
+) -> AppEndpoints:
     """Return the ways into a reservation. One that is over has none."""
     is_present = case.state <= rules.NextAction.deploy
     sites = read_site_statuses(context, case, statuses) if is_present else []

@@ -6,7 +6,7 @@ from decimal import Decimal
 from functools import reduce
 from typing import NamedTuple
 
-from ....drafts import Route, farms_with_capacity, route_of
+from ....drafts import NetworkRoute, farms_with_capacity, route_of
 from ....errors import InputError, Unavailable, WorkloadManagerError
 from ....models.manager import Manager
 from ....models.replies import FoundNode
@@ -25,7 +25,7 @@ _Allocations = Sequence[tuple[FoundNode, Resources]]
 _Rank = tuple[int, str, Decimal]
 
 
-class Offer(NamedTuple):
+class FarmOffer(NamedTuple):
     """A farm that can run the order, or several together."""
 
     farm_id: str  # 0 for several, or for the nodes that the customer named
@@ -38,11 +38,11 @@ class Offer(NamedTuple):
     paid: Sequence[str]  # the farmers who ask for a price
     asked: Sequence[str]  # those with whom it is agreed elsewhere
     through: str  # the other farms that give it a web address, or connect it
-    route: Route
+    route: NetworkRoute
     nodes: Sequence[FoundNode]  # one for each part
 
 
-class Places:
+class FarmOffers:
     """The farms that can run an order: free ones first, then the cheapest, and those without prices last.
 
     Prices in different currencies cannot be compared, so the most common currency comes first.
@@ -113,25 +113,29 @@ class Places:
             return -self._currencies[currency], currency, amount
         return -self._currencies.total() - 1, "", Decimal(0)
 
-    def _route(self, node_ids: Sequence[str]) -> Route:
+    def _route(self, node_ids: Sequence[str]) -> NetworkRoute:
         form = self._form
         try:
             return route_of(self._calls, node_ids, form.requirements.gateway, form.names)
         except InputError:  # the review reports it at the field of the name
             return route_of(self._calls, node_ids, "", ())
 
-    def _offer(self, farm_id: int, allocations: _Allocations) -> tuple[_Rank, Offer]:
+    def _offer(self, farm_id: int, allocations: _Allocations) -> tuple[_Rank, FarmOffer]:
         page = self._page
         nodes = [node for node, _ in allocations]
         node_ids = list(dict.fromkeys(node.node_id for node in nodes))
-        route = self._route(node_ids) if self._form.requirements.has_network else Route([], [], "", is_reachable=True)
+        route = (
+            self._route(node_ids)
+            if self._form.requirements.has_network
+            else NetworkRoute([], [], "", is_reachable=True)
+        )
         known = self._known([*node_ids, *route.gateways])
         prices = self._prices(known, allocations, route.names)
         unpriced = self._unpriced(known, allocations)
         amounts = [f"{amount} {currency}" for currency, amount in totals_of(prices).items()]
         farms = dict.fromkeys(page.location(node.node_id).farm for node in sorted(nodes, key=lambda node: node.farm_id))
         whole = reduce(Resources.plus, (resources for _, resources in allocations), NOTHING)
-        return self._rank(known, allocations, route.names), Offer(
+        return self._rank(known, allocations, route.names), FarmOffer(
             farm_id=str(farm_id),
             name=" and ".join(farms),
             town=", ".join(filter(None, _town_of(farm_id, allocations))),

@@ -39,20 +39,20 @@ class OpenPort(NamedTuple):
         return f"{host}:{self.number}" if host and ":" not in host else f"port {self.number}"
 
 
-class Address(NamedTuple):
+class WorkloadAddress(NamedTuple):
     """Where a running workload answers, as `answers_at` writes it."""
 
     workload: _Workload
     text: str
 
 
-class Entrances(NamedTuple):
-    """The ways into an app. Everybody can take the first three."""
+class AppEndpoints(NamedTuple):
+    """The ways into an app: its public names, open ports and addresses. Everybody can take the first three."""
 
     names: list[PublicName]
     ports: list[OpenPort]
-    public: list[Address]
-    private: list[Address]  # for its devices
+    public: list[WorkloadAddress]
+    private: list[WorkloadAddress]  # for its devices
 
     @property
     def open_urls(self) -> list[str]:
@@ -71,13 +71,13 @@ def find_entrances(
     sites: Sequence[SiteStatus | StatusSite],
     ports: Mapping[str, Mapping[str, int]],
     backup_id: str,
-) -> Entrances:
+) -> AppEndpoints:
     """Return the ways into an app. ``ports`` has those that each workload opens, by its global id."""
     data = reservation.data_reservation
     offline = {workload.node_id for workload in workloads if workload.offline}
     answering = {workload.workload_id for workload in workloads if _is_up(workload)}
     results = {result.workload_id: result for result in reservation.results}
-    found = Entrances(names=[], ports=[], public=[], private=[])
+    found = AppEndpoints(names=[], ports=[], public=[], private=[])
     for site in sites:
         is_served = site.status == "ok" and site.node_id not in offline and not (site.speaks_tls or site.taken_by)
         found.names.append(PublicName(site, is_served and site.workload_id in answering))
@@ -87,8 +87,8 @@ def find_entrances(
             found.ports.extend(_iter_ports(workload, ports[gwid], results.get(gwid)))
         if workload.address and gwid != backup_id:
             answers = answers_at(data, [workload])
-            found.public.extend(Address(workload, text) for text in answers.outside)
-            found.private.extend(Address(workload, text) for text in answers.inside)
+            found.public.extend(WorkloadAddress(workload, text) for text in answers.outside)
+            found.private.extend(WorkloadAddress(workload, text) for text in answers.inside)
     return found
 
 
@@ -105,7 +105,7 @@ def _iter_ports(workload: _Workload, ports: Mapping[str, int], result: Result | 
             yield OpenPort(workload, f"{public}/{protocol}".removesuffix("/tcp"), target, is_lost)
 
 
-def read_entrances(reply: ReservationWithStatus) -> Entrances:
+def read_entrances(reply: ReservationWithStatus) -> AppEndpoints:
     """Return the ways into an app, given its reply. Only its parties learn of open ports."""
     status = reply.status
     ports = {workload.workload_id: workload.open_ports for workload in status.workloads}

@@ -4,13 +4,13 @@ import time
 from collections.abc import Sequence
 
 from ..common.words import HOUR
-from .backups._app import App
+from .backups._app import NodeApp
 from .backups._updates import Versions, is_update
 from .containers._watcher import SETTLE_TIME
 from .system._disks import find_pool, is_pooled
 from .system._exits import load_runs
 from .system._pool import MAKE_ROOM
-from .system._workload import LocalWorkload, Record
+from .system._workload import LocalWorkload, VersionRecord
 from .tasks._task import Tasks, UpdatePolicy
 
 _AWAITED_TIME = 1.0  # seconds after a restore, for a container that others wait for while the app is down
@@ -27,7 +27,7 @@ def refuse_full_pool(tasks: Tasks, changes: Sequence[Versions]) -> None:
             raise RuntimeError(f"its update has not begun, as it would have no room; {MAKE_ROOM}")
 
 
-def plan_trial(app: App | None, earlier: LocalWorkload, workload: LocalWorkload, seconds: float) -> UpdatePolicy:
+def plan_trial(app: NodeApp | None, earlier: LocalWorkload, workload: LocalWorkload, seconds: float) -> UpdatePolicy:
     """Return the trial of a version. ``seconds`` is the node's ``trial_time``.
 
     A start has only a stopped version to go back to, and a restore only one that does not fit the restored data.
@@ -45,7 +45,7 @@ def plan_trial(app: App | None, earlier: LocalWorkload, workload: LocalWorkload,
     return UpdatePolicy(seconds, has_to_end, has_to_stay=has_to_stay)
 
 
-def _kept_running(version: LocalWorkload, record: Record) -> bool:
+def _kept_running(version: LocalWorkload, record: VersionRecord) -> bool:
     """Return whether a version is no job: none that is done, none that fails, and none that is run again and again."""
     exits = [ended for ended in load_runs(version).exits if ended.revision == version.revision]
     codes = {ended.code for ended in exits if time.time() - ended.time < HOUR} - {None}

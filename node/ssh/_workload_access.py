@@ -13,7 +13,7 @@ import msgspec
 
 from ...errors import Conflict
 from ...rules import unseal_options
-from ..backups._apps import Apps
+from ..backups._apps import NodeApps
 from ..containers._arguments import build_argv, normal_path, read_only_mounts
 from ..containers._commands import pidfd_of
 from ..containers._idle import OneOff, start_idle
@@ -21,19 +21,19 @@ from ..containers._lifecycle import ContainerLifecycle
 from ..containers._volume_anonymous import is_populated, path_of
 from ..network._networks import NetworkManager
 from ..system._exits import forget_end
-from ..system._logs import Logs
+from ..system._logs import ContainerLogs
 from ..system._podman import Podman
 from ..system._proc import NO_MAIN_THREAD, find_proc_folder, lacks_main_thread, wait_for_exit
-from ..system._workload import Image, LocalWorkload, Record
+from ..system._workload import Image, LocalWorkload, VersionRecord
 from ..tasks._phases import TaskEvent, TaskPhase
 from ..tasks._task import Task, Tasks
-from ..trust._store import Origin
+from ..trust._store import ReservationIdentity
 
 POLL_INTERVAL = 0.1  # seconds between two looks at a container that a tool waits for
 
 
 @dataclass(slots=True)
-class Restart:
+class RestartRequest:
     """A customer's request to restart a container."""
 
     old: Task
@@ -42,32 +42,32 @@ class Restart:
 
 
 @dataclass(slots=True)
-class Inside:
-    """The tools' view of the workloads. Thread-safe, except that only the agent's thread may call `start_restart`."""
+class WorkloadAccess:
+    """Gives the SSH tools access to the workloads of this machine. Only the agent's thread may call `start_restart`."""
 
     _tasks: Tasks
     _lifecycle: ContainerLifecycle
     _news: threading.Event
-    apps: Apps
-    _restarts: dict[str, Restart] = field(default_factory=dict)  # by the name of the container
+    apps: NodeApps
+    _restarts: dict[str, RestartRequest] = field(default_factory=dict)  # by the name of the container
     _lock: threading.RLock = field(default_factory=threading.RLock)  # for both tables
     _imports: WeakValueDictionary[int, threading.Semaphore] = field(default_factory=WeakValueDictionary)  # by app
 
     @property
-    def logs(self) -> Logs:
+    def logs(self) -> ContainerLogs:
         return self._lifecycle.logs
 
     @property
     def networks(self) -> NetworkManager:
         return self._lifecycle.networks
 
-    def task_of(self, gwid: str, origin: Origin) -> Task | None:
+    def task_of(self, gwid: str, origin: ReservationIdentity) -> Task | None:
         """Return the task of a workload of exactly this reservation, unless it is being deleted."""
         folder = f"{gwid}.{origin.tid}.{origin.created}"
         return next((each for each in self._tasks if each.workload.folder.name == folder and not each.deletes), None)
 
     def podman_of(self, workload: LocalWorkload) -> Podman:
-        return self._lifecycle.podman_of(workload.load_record() or Record())
+        return self._lifecycle.podman_of(workload.load_record() or VersionRecord())
 
     def volumes_of(self, workload: LocalWorkload) -> dict[str, Path]:
         """Return the host paths of a container's volumes, keyed by mount point."""
@@ -78,7 +78,7 @@ class Inside:
 
     def persistent_folders(self, workload: LocalWorkload) -> dict[str, Path]:
         """Return a container's volumes, including the anonymous ones. They exist even while it is stopped."""
-        image = (workload.load_record() or Record()).image
+        image = (workload.load_record() or VersionRecord()).image
         listed = map(normal_path, image.volumes if image else ())
         folders = {each: path_of(workload.folder / "disk", each) for each in listed}
         return {each: folder for each, folder in folders.items() if is_populated(folder)} | self.volumes_of(workload)
@@ -99,10 +99,10 @@ class Inside:
     def build_command(self, workload: LocalWorkload, command: list[str]) -> list[str]:
         """Return a container's entry point, followed by another command than its own."""
         options = unseal_options(workload.options, self._lifecycle.unseal, workload.spec)
-        image = (workload.load_record() or Record()).image or Image("")
+        image = (workload.load_record() or VersionRecord()).image or Image("")
         return build_argv(workload, msgspec.structs.replace(options, command=tuple(command)), image)
 
-    def ask_for_restart(self, task: Task) -> Restart:
+    def ask_for_restart(self, task: Task) -> RestartRequest:
         """Ask the agent to restart a container in its next round, unless the task is replaced before."""
         return self._ask(task, self._restart)
 
@@ -126,7 +126,7 @@ class Inside:
         work = partial(self._hold, released, one_off)
         task = find_task()
         name = task.workload.name
-        if not (task.workload.load_record() or Record()).is_prepared:
+        if not (task.workload.load_record() or VersionRecord()).is_prepared:
             raise Conflict(f"{task.workload.gwid} has not been set up yet: {task.status.message or 'it is starting'}")
         try:
             yield self._await_hold(work, find_task, wait)
@@ -154,7 +154,7 @@ class Inside:
         self, work: Callable[[Task], None], find_task: Callable[[], Task], wait: Callable[[float], object]
     ) -> Task:
         """Ask for a hold until the agent has begun it, as it can replace a failed task at any moment."""
-        restart: Restart | None = None
+        restart: RestartRequest | None = None
         while True:
             with self._lock:
                 if restart and restart.new:
@@ -172,12 +172,12 @@ class Inside:
             wait(POLL_INTERVAL)
         return held
 
-    def _ask(self, task: Task, work: Callable[[Task], None]) -> Restart:
+    def _ask(self, task: Task, work: Callable[[Task], None]) -> RestartRequest:
         """Ask the agent to replace a task. An earlier request for the same task stays, and is returned."""
         with self._lock:
             restart = self._restarts.get(task.workload.name)
             if restart is None or restart.old is not task:
-                restart = self._restarts[task.workload.name] = Restart(task, work)
+                restart = self._restarts[task.workload.name] = RestartRequest(task, work)
         self._news.set()
         return restart
 

@@ -10,7 +10,7 @@ from typing import cast
 _MAX_HALF_CLOSED = 64
 
 
-class Farewells:
+class LingeringClose:
     """The latest refused connections. They stay half open, as a TCP reset could discard the error."""
 
     def __init__(self) -> None:
@@ -46,12 +46,12 @@ class Farewells:
             self._closers.popleft()()
 
 
-class Refusal(asyncio.Protocol):
+class RefusingProtocol(asyncio.Protocol):
     """Sends an error as soon as the TLS handshake is over."""
 
-    def __init__(self, farewells: Farewells, reply: bytes) -> None:
-        self._farewells = farewells
+    def __init__(self, lingering: LingeringClose, reply: bytes) -> None:
+        self._lingering = lingering
         self._reply = reply
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        asyncio.get_running_loop().call_soon(self._farewells.send, cast("asyncio.Transport", transport), self._reply)
+        asyncio.get_running_loop().call_soon(self._lingering.send, cast("asyncio.Transport", transport), self._reply)

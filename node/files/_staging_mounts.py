@@ -17,8 +17,8 @@ from ..system._workload import LocalWorkload
 _STAGES = Path("/run/workloadmanager-shares")
 
 
-class Stages:
-    """The mount points of one node."""
+class StagingMounts:
+    """The mount points on which a node prepares the files and folders that containers get."""
 
     def __init__(self, node_folder: Path) -> None:
         self._folder = _STAGES / short_hash(node_folder)

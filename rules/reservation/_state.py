@@ -10,7 +10,7 @@ from ...models.documents import Container, Data, Kubernetes, Network, Reservatio
 from ._enums import NextAction, ResultState, WorkloadKind
 from ._formats import format_gwid
 from ._options import Options, WorkloadOptions, is_suspension
-from ._terms import Answer, Growth, Sites, Stamp, Terms
+from ._terms import Approval, CapacityIncrease, Sites, Terms, WorkloadVersion
 
 ANSWER_TIME = 3 * 86400
 """The seconds for which workloads run on after their end, if their farmer has not answered an extension."""
@@ -29,7 +29,7 @@ _FAMILIES = {
 
 _STATES = tuple(NextAction)  # the states by their numbers, as calling `NextAction` is much slower
 
-_UNCHANGED = Stamp(1, 0, is_pending=False)
+_UNCHANGED = WorkloadVersion(1, 0, is_pending=False)
 
 QueueRow = tuple[str, int]
 """A row of a node's pending queue: ``(node_id, workload_id)`` of the case's reservation."""
@@ -48,7 +48,7 @@ class Placement(NamedTuple):
         return self.node_id, self.workload_id
 
 
-class Progress(NamedTuple):
+class ProgressMessage(NamedTuple):
     """A node's progress message for a workload that it has not reported on yet."""
 
     workload_id: int  # the id within the reservation
@@ -115,7 +115,7 @@ class WorkloadRef(msgspec.Struct, frozen=True):
         return f"{self.path}{resource}.node_id"
 
 
-class Proposal(msgspec.Struct, frozen=True):
+class PendingRevision(msgspec.Struct, frozen=True):
     """A revision that waits for signatures. Its text is stored separately."""
 
     number: int
@@ -124,21 +124,21 @@ class Proposal(msgspec.Struct, frozen=True):
     data: Data
     options: Options = ()
     delete_data: tuple[int, ...] = ()  # the workloads whose data may be deleted
-    agreed: tuple[Answer, ...] = ()  # of co-signers
+    agreed: tuple[Approval, ...] = ()  # of co-signers
     sites: Sites = ()
 
 
-class Case(msgspec.Struct, frozen=True, gc=False):
-    """A reservation, with what the server knows about it. The rules are functions of a case."""
+class ReservationState(msgspec.Struct, frozen=True, gc=False):
+    """A reservation, with what the server knows about it. The rules are functions of this, and call it ``case``."""
 
     reservation: Reservation  # immutable; it has the data of the current revision
     farmers: tuple[int, ...] = ()  # the threebot ids of the farmers whose nodes it uses, as they were at registration
     placements: tuple[Placement, ...] = ()  # every workload on every node it runs on
     reporters: tuple[str, ...] = ()  # the node that sent each result: ``reporters[i]`` sent ``reservation.results[i]``
-    progress: tuple[Progress, ...] = ()  # the progress messages of pending workloads
+    progress: tuple[ProgressMessage, ...] = ()  # the progress messages of pending workloads
     terms: Terms = Terms()  # what was agreed on since its registration
     options: Options = ()  # of the current revision
-    proposal: Proposal | None = None
+    proposal: PendingRevision | None = None
 
     @property
     def state(self) -> NextAction:
@@ -161,7 +161,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         if not self.terms.suspended:
             return False
         hosts = {placement.node_id for placement in self.placements if placement.kind != WorkloadKind.network}
-        return all(self.is_suspended(node_id) or self.owner_of(node_id) in self.terms.stopped for node_id in hosts)
+        return all(self.is_suspended(node_id) or self.owner_of(node_id) in self.terms.stop_times for node_id in hosts)
 
     @property
     def revision(self) -> int:
@@ -169,12 +169,12 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         return self.terms.changes.current if self.terms.changes else 1
 
     @property
-    def growths(self) -> tuple[Growth, ...]:
+    def growths(self) -> tuple[CapacityIncrease, ...]:
         """The capacity that each revision added or asked for, oldest first."""
         return self.terms.changes.growths if self.terms.changes else ()
 
     @property
-    def growth(self) -> Growth | None:
+    def growth(self) -> CapacityIncrease | None:
         """The capacity that the waiting revision adds; None if no revision waits, or it adds none."""
         growths = self.growths
         if self.proposal and growths and growths[-1].revision == self.proposal.number:
@@ -206,7 +206,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         options = self.backup_options
         return bool(options and options.restore and options.restore.preload)
 
-    def stamp_of(self, node_id: str, workload_id: int) -> Stamp:
+    def stamp_of(self, node_id: str, workload_id: int) -> WorkloadVersion:
         """Return which revision last changed a workload on a node."""
         if self.terms.changes is None:
             return _UNCHANGED
@@ -266,9 +266,9 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def is_ending(self, node_id: str, workload_id: int) -> bool:
         """Return whether a node has to delete a workload, if it has not done so yet."""
-        is_dropped = self.owner_of(node_id) in self.terms.stopped or node_id in self.terms.dropped
+        is_dropped = self.owner_of(node_id) in self.terms.stop_times or node_id in self.terms.refunded_nodes
         is_removed = (node_id, workload_id) in self.terms.retries or workload_id in self.removed
-        return self.state > NextAction.deploy or is_dropped or is_removed or node_id in self.terms.closed
+        return self.state > NextAction.deploy or is_dropped or is_removed or node_id in self.terms.closed_gateways
 
     def not_yet_deleted(self) -> list[Placement]:
         """Return the placements that their nodes have not reported as deleted."""
@@ -283,7 +283,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
             and result.state == ResultState.error
             and not self.is_ending(*placement.row)
             and not (self.is_suspended(placement.node_id) or self.is_pending(placement, result))
-            and placement.node_id not in self.terms.lost
+            and placement.node_id not in self.terms.lost_nodes
         ]
 
     # For each farmer
@@ -295,7 +295,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
     def running_farmers(self) -> list[int]:
         """Return the farmers whose nodes are not told to delete everything."""
         farmers = self.farmers or (0,)  # without farmers, `owner_of` returns 0 for every node
-        return [farmer for farmer in farmers if farmer not in self.terms.stopped]
+        return [farmer for farmer in farmers if farmer not in self.terms.stop_times]
 
     def nodes_of(self, farmer: int) -> set[str]:
         """Return the nodes of a farmer that the reservation uses."""
@@ -303,7 +303,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
 
     def lost_nodes(self) -> set[str]:
         """Return the nodes that are marked as lost, and those that were when the customer confirmed their refund."""
-        return {*self.terms.lost, *self.terms.dropped}
+        return {*self.terms.lost_nodes, *self.terms.refunded_nodes}
 
     @property
     def first_end(self) -> int:
@@ -327,7 +327,7 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         """Return for how many seconds a farmer's nodes keep the workloads after they have expired."""
         if not self.terms.grace:
             return 0
-        paid = self.end_of(farmer) - self.terms.priced - self.terms.delay
+        paid = self.end_of(farmer) - self.terms.priced_from - self.terms.delay
         return min(self.terms.grace, paid // _GRACE_PART)
 
     def end_of_workload(self, workload_id: int, node_id: str = "") -> int:
@@ -336,10 +336,10 @@ class Case(msgspec.Struct, frozen=True, gc=False):
         return max([self.end_of(self.owner_of(node)) for node in nodes if node_id in ("", node)], default=0)
 
 
-class Step(msgspec.Struct, frozen=True):
-    """The result of an event. It is written in one transaction."""
+class Transition(msgspec.Struct, frozen=True):
+    """The result of applying an event to a reservation. It is written in one transaction."""
 
-    case: Case  # the reservation afterwards
+    case: ReservationState  # the reservation afterwards
     changed: bool = True  # whether there is anything to write; repeating a call changes nothing
     moves: tuple[NextAction, ...] = ()  # the states that were entered, in order; one event may move several steps
     enqueue: tuple[QueueRow, ...] = ()  # the rows to add to the nodes' queues
@@ -358,7 +358,7 @@ def is_deletion(result: Result | None) -> bool:
     return result is not None and result.state == ResultState.deleted
 
 
-def find_growth(case: Case, revision: int) -> Growth | None:
+def find_growth(case: ReservationState, revision: int) -> CapacityIncrease | None:
     """Return the capacity that a revision added or asked for; None if there is none."""
     for growth in reversed(case.growths):
         if growth.revision == revision:

@@ -18,8 +18,11 @@ _WATCH_INTERVAL = 0.05  # seconds
 _CHUNK = 2**16  # bytes
 
 
-class Work:
-    """``theirs`` are the descriptors for the listener: the line, and a terminal or three pipes if it has streams."""
+class ToolSession:
+    """One run of an SSH tool, with its streams.
+
+    ``theirs`` are the descriptors for the listener: the line, and a terminal or three pipes if it has streams.
+    """
 
     def __init__(self, *, has_streams: bool, terminal: str = "") -> None:
         self.terminal = terminal
@@ -56,7 +59,7 @@ class Work:
             os.close(self._streams.pop())
         self._line.close()
 
-    def report(self, outcome: _messages.Answer, *descriptors: int) -> None:
+    def report(self, outcome: _messages.AgentReply, *descriptors: int) -> None:
         with suppress(OSError):  # the customer has gone
             _messages.send(self._line, outcome, descriptors)
 
@@ -95,7 +98,12 @@ class Work:
             rest = rest[os.write(stream, rest) :]
 
     def run(
-        self, job: _keeper.Job, env: Mapping[str, str] | None, watch: Callable[[], None] | None = None, *, reads: bool
+        self,
+        job: _keeper.SupervisedCommand,
+        env: Mapping[str, str] | None,
+        watch: Callable[[], None] | None = None,
+        *,
+        reads: bool,
     ) -> int:
         """Let a keeper run a command with the streams, and return its exit status. ``watch`` can raise to end it."""
         stdin, stdout, stderr = self._streams * 3 if self.terminal else self._streams

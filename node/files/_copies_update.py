@@ -1,7 +1,7 @@
 """Takes copied files along when their folder becomes a volume, and brings them back at a rollback.
 
-A folder has only an empty mount point for each copy. So the copies are linked into it, and `Homes` moves it as the
-program saw it. Each step can be repeated after a crash. No program runs meanwhile that could reach these folders.
+A folder has only an empty mount point for each copy. So the copies are linked into it, and `DataLocations` moves it as
+the program saw it. Each step can be repeated after a crash. No program runs meanwhile that could reach these folders.
 """
 
 import os
@@ -12,23 +12,26 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path, PurePosixPath
 
-from ...rules import Move, find_mountpoint
+from ...rules import DataMove, find_mountpoint
 from ...rules.hosting._data_layout import is_within
-from ..containers._data_locations import Homes
+from ..containers._data_locations import DataLocations
 from ..containers._volume_populate import make_folder, open_folder, path_to
 from ..system._workload import LocalWorkload
-from ._copies import Copies, Copy, list_written_folders, load_copies, save_copies
+from ._copies import CopiedFile, CopiedFiles, list_written_folders, load_copies, save_copies
 from .syncing._mounts import FilledMounts
 
 MountRoot = Callable[[LocalWorkload], AbstractContextManager[Path]]
 """Mounts the root file system of an earlier version."""
 
 
-class Handover:
-    """From the copies of the last version to the ``wanted`` ones. Call `move_data`, if needed, and then `finish`."""
+class CopiedFilesUpdate:
+    """Replaces the files that were copied into a container's last version by the ``wanted`` ones.
+
+    From the copies of the last version to the ``wanted`` ones. Call `move_data`, if needed, and then `finish`.
+    """
 
     def __init__(
-        self, workload: LocalWorkload, homes: Homes, wanted: Copies, filled: FilledMounts, *, has_run: bool
+        self, workload: LocalWorkload, homes: DataLocations, wanted: CopiedFiles, filled: FilledMounts, *, has_run: bool
     ) -> None:
         self._workload = workload
         self._homes = homes
@@ -76,7 +79,7 @@ class Handover:
                 filled.join(move, homes.root_of(move.source), self._before)
         filled.adopt([*self._from_root, *homes.moves], self._leaving, self._before, homes)
 
-    def _is_joining(self, move: Move, root: Path) -> bool:
+    def _is_joining(self, move: DataMove, root: Path) -> bool:
         """Return whether the target of a move is a volume with the project's files that must not be replaced."""
         homes = self._homes
         if not self._filled.is_target(move):
@@ -106,17 +109,17 @@ class Handover:
                 if _is_link_of(entry, copy.locate(workload)):
                     entry.unlink()
 
-    def _is_written(self, move: Move) -> bool:
+    def _is_written(self, move: DataMove) -> bool:
         return any(copy.is_written(self._workload) for copy in _select(self._leaving, move))
 
-    def _has_own_data(self, move: Move) -> bool:
+    def _has_own_data(self, move: DataMove) -> bool:
         """Return whether a volume must not hide a copied folder. One that the copies have covered just comes back."""
         if any(copy.path in self._before.covering for copy in _select(self._leaving, move)):
             return False
         folders = list_written_folders(self._workload)
         return self._is_written(move) or any(is_within(folder, move.path) for folder in folders)
 
-    def _link_copies(self, move: Move, home: Path, *, runs_as_root: bool) -> None:
+    def _link_copies(self, move: DataMove, home: Path, *, runs_as_root: bool) -> None:
         """Put the copies that leave in the place of their mount points. ``home`` has the source of the move."""
         home.mkdir(exist_ok=True)
         for copy in _select(self._leaving, move):
@@ -132,7 +135,7 @@ class Handover:
             if not (runs_as_root or self._filled.is_target(move)):
                 self._share(home, [path, *path.parents[: len(inner.parts)]], self._homes.root_of(move.target))
 
-    def _clear(self, entry: Path, copy: Copy) -> bool:
+    def _clear(self, entry: Path, copy: CopiedFile) -> bool:
         """Take away what lies under a copy. Return False for the data of a volume, which has to go back there."""
         file = copy.locate(self._workload)
         if not _measure_file(entry) or _is_link_of(entry, file):
@@ -153,7 +156,7 @@ class Handover:
                     os.chown(entry, wanted.st_uid, wanted.st_gid)
                     entry.chmod(stat.S_IMODE(status.st_mode) | (wanted.st_mode & (stat.S_IWGRP | stat.S_IWOTH)))
 
-    def _take_back_copies(self) -> list[Copy]:
+    def _take_back_copies(self) -> list[CopiedFile]:
         """Give the copies that return with their folder what they have become on its volume, and return them."""
         targets = dict.fromkeys(self._to_root, self._workload.root_folders["UpperDir"])
         for move in self._homes.moves:
@@ -178,7 +181,7 @@ def _take_back(file: Path, home: Path, path: str) -> None:
     os.truncate(file, 0)
 
 
-def _select(copies: Iterable[Copy], move: Move) -> list[Copy]:
+def _select(copies: Iterable[CopiedFile], move: DataMove) -> list[CopiedFile]:
     """Return the copies in the folder of a move."""
     mountpoints = [move.path, *(f"{move.path}/{other}" for other in move.others)]
     return [copy for copy in copies if find_mountpoint(mountpoints, posixpath.dirname(copy.path)) == move.path]
