@@ -2,6 +2,7 @@
 
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
+from compression import zstd
 from dataclasses import dataclass
 
 from ...common.words import brief
@@ -112,9 +113,6 @@ def _list_versions(
 
 
 def _compress(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    import zstandard  # few apps need it
-
-    chunker = zstandard.ZstdCompressor(_COMPRESSION_LEVEL).chunker(chunk_size=CHUNK)
-    for chunk in chunks:
-        yield from chunker.compress(chunk)
-    yield from chunker.finish()  # type: ignore[no-untyped-call]
+    compressor = zstd.ZstdCompressor(_COMPRESSION_LEVEL)
+    yield from filter(None, map(compressor.compress, chunks))
+    yield compressor.flush()

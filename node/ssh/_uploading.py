@@ -3,10 +3,10 @@
 import time
 import zlib
 from collections.abc import Callable, Iterator
+from compression import zstd
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
-from typing import BinaryIO, cast
 
 import msgspec
 
@@ -23,7 +23,7 @@ from ._workload_access import POLL_INTERVAL
 _REVISION_TIMEOUT = 1800.0  # seconds for a busy node to take a revision, and to mount or grow its volume
 _TIMEOUT = 60.0  # seconds for the next bytes of an upload
 _PROGRESS_INTERVAL = 3.0  # seconds
-_MAX_WINDOW = 8 * 2**20  # bytes
+_WINDOW_BITS = 23  # a stream can make the node keep 8 MiB
 _DAMAGED = "the upload is damaged: it cannot be decompressed"
 
 
@@ -52,9 +52,9 @@ def serve_upload(work: ToolSession, app: NodeApp, request: protocol.UploadReques
             case protocol.Upload():
                 _receive_image(code, request, _Progress(work, _ZlibReader(stream).read).read)
             case protocol.OfferFolder():
-                work.write(_admit_folder(app, code, request, _unpack_zstd(stream)))
+                work.write(_admit_folder(app, code, request, _ZstdReader(stream).read))
             case protocol.UploadFolder():
-                code.folders.receive(digest, _Progress(work, _unpack_zstd(stream)).read)
+                code.folders.receive(digest, _Progress(work, _ZstdReader(stream).read).read)
 
 
 def _admit_image(app: NodeApp, code: CodeVolume, manifest: ImageManifest) -> None:
@@ -156,18 +156,24 @@ class _ZlibReader:
         return data
 
 
-def _unpack_zstd(stream: _Input) -> Read:
-    import zstandard  # few nodes need it
+class _ZstdReader:
+    """Decompresses a zstd stream."""
 
-    reader = zstandard.ZstdDecompressor(max_window_size=_MAX_WINDOW).stream_reader(cast("BinaryIO", stream))
+    def __init__(self, stream: _Input) -> None:
+        self._stream = stream
+        self._decompressor = zstd.ZstdDecompressor(options={zstd.DecompressionParameter.window_log_max: _WINDOW_BITS})
 
-    def read(limit: int) -> bytes:
-        try:
-            return reader.read(limit)
-        except zstandard.ZstdError as error:
-            raise Conflict(_DAMAGED) from error
-
-    return read
+    def read(self, limit: int) -> bytes:
+        data = b""
+        while limit and not (data or self._decompressor.eof):
+            compressed = self._stream.read() if self._decompressor.needs_input else b""
+            if self._decompressor.needs_input and not compressed:
+                break
+            try:
+                data = self._decompressor.decompress(compressed, limit)
+            except zstd.ZstdError as error:
+                raise Conflict(_DAMAGED) from error
+        return data
 
 
 class _Progress:

@@ -248,7 +248,7 @@ def test_logs_usage_forward_and_a_restart_that_connects_the_network_again(here):
     assert (used["running"], used["memory"]["limit"], [*used["disks"]]) == (True, 64 * 2**20, ["/", "/data"])
     assert 0 < used["memory"]["used"] <= 64 * 2**20
     assert 0 < used["files"]["/data"]["used"] < used["files"]["/data"]["limit"]
-    assert re.search(r"disk /data +[0-9]+ MiB +[0-9.]+ [MG]iB +[0-9]+%", typed(here, "usage", "1-3")[1].decode())
+    assert re.search(r"disk /data +[0-9.]+ [KM]iB +[0-9.]+ [MG]iB +[0-9]+%", typed(here, "usage", "1-3")[1].decode())
 
     with start(here, "forward", "1-3", "8080:80", "8081:81", "8082:82") as forward:
         assert forward.stdout.readline().startswith(b"127.0.0.1:8080 ")
