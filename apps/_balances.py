@@ -33,7 +33,7 @@ _MAX_QR_AMOUNT = Decimal("999999999.99")
 
 @dataclass(frozen=True)
 class Transfer:
-    """How a customer pays into her balance."""
+    """The bank details with which a customer pays into a balance."""
 
     farmer_tid: int
     account: str  # in the farmer's words; can be empty

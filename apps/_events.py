@@ -19,11 +19,11 @@ class Event:
 
 
 class Step(Event):
-    """A major step begins or is done."""
+    """An event of an operation: a major step begins or is done."""
 
 
 class Progress(Event):
-    """A detail: what a node does, or a line of a build's output."""
+    """An event of an operation with a detail: what a node does, or a line of a build's output."""
 
 
 class Notice(Event):
@@ -39,7 +39,7 @@ class Question(Event):
 
 @dataclass(frozen=True)
 class Signed(Event):
-    """The server has the signature of the plan."""
+    """An event of an operation: the server has got the customer's signature of the plan."""
 
     app: App
     signatures: SigningProgress | None = None  # who has signed a deletion or an extension

@@ -14,7 +14,7 @@ from ..errors import Conflict, InputError, as_warning
 from ..models.manager import Manager
 from ..rules.hosting._signed_text import read_deleted_logs
 from ._app import find_absent_nodes, is_live, select_own_workloads
-from ._context import Context, list_own_tasks
+from ._context import OperationContext, list_own_tasks
 from ._guards import find_suspension, refuse_expired, refuse_restore_on_dead_node, require_uploads, warn_of_takeovers
 from ._plans import ChangePlan
 from ._reach import review_change
@@ -251,7 +251,9 @@ class Planner:
         return self.plan(change)
 
 
-def make_planner(context: Context, base: drafts.RevisionBase, consent: DataLossConsent | None = None) -> Planner:
+def make_planner(
+    context: OperationContext, base: drafts.RevisionBase, consent: DataLossConsent | None = None
+) -> Planner:
     """Return the planner of an operation that has the customer's key."""
     return Planner(context.manager, base, context.now, context.customer, consent or DataLossConsent())
 

@@ -9,7 +9,7 @@ from .. import drafts
 from ..errors import Conflict
 from ..models.replies import StatusPrice
 from ._app import App
-from ._context import Context
+from ._context import OperationContext
 from ._events import Event, OnEvent
 
 
@@ -26,7 +26,7 @@ class Plan[Result]:
     built: Mapping[str, str] | None = None  # the new images by service; None if no service has ``build``
     objection: Conflict | None = None  # why the customer has to consent first; see `ConsentNeeded`
     renews_until: int = 0  # if it also agrees to renewals, their latest end in Unix time
-    _execution: tuple[Context, Callable[[Context], Result]] | None = field(default=None, init=False)
+    _execution: tuple[OperationContext, Callable[[OperationContext], Result]] | None = field(default=None, init=False)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__}: {self.summary}>"
@@ -78,7 +78,9 @@ class ConsentNeeded(Conflict):
         return {**vars(self), "plan": Plan(**shown)}
 
 
-def attach_steps[Result](plan: Plan[Result], context: Context, steps: Callable[[Context], Result]) -> Plan[Result]:
+def attach_steps[Result](
+    plan: Plan[Result], context: OperationContext, steps: Callable[[OperationContext], Result]
+) -> Plan[Result]:
     """Give a plan the steps that `Plan.apply` runs, and the warnings that came up while it was made.
 
     Raises:

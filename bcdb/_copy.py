@@ -56,7 +56,7 @@ class _CopyMark(msgspec.Struct, array_like=True, frozen=True):
 
 
 class _Pair(NamedTuple):
-    """What the two stores have under one key."""
+    """What the source and the target of a copy of a store have under one key."""
 
     key: tuple[int, bytes]
     wanted: ArchiveEntry | None  # in the source
@@ -65,7 +65,7 @@ class _Pair(NamedTuple):
 
 @dataclass
 class _Comparison:
-    """What a copy would do to its target."""
+    """What a copy of a store would write and remove in its target."""
 
     checksum: int = 0  # of the target
     differs: bool = False

@@ -74,7 +74,7 @@ def open_output(file: str) -> Iterator[BinaryIO]:
 
 
 class SavedLogin(TypedDict):
-    """A server and a login there, by the names of the shared options."""
+    """The address of a server and a login there, as ``workloadmanager login`` saves them."""
 
     connect: str
     role: str

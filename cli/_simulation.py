@@ -52,7 +52,7 @@ def simulated_report(workload: Workload) -> dict[str, Any] | None:
     return msgspec.to_builtins(report) or None
 
 
-class Simulation:
+class SimulatedNodes:
     """Remembers the containers of simulated nodes, to make up the snapshots of their apps.
 
     A backup container takes one when it starts, and one for each revision in which all others are stopped.

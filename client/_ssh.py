@@ -265,7 +265,7 @@ class SshConnection:
 
 
 class _Client(asyncssh.SSHClient):
-    """Notes why a connection has ended."""
+    """The callbacks of an SSH connection to a node. They note why it has ended."""
 
     def connection_made(self, conn: asyncssh.SSHClientConnection) -> None:
         self._connection = conn

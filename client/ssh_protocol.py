@@ -36,11 +36,14 @@ Variables = dict[
 
 
 class _Request(msgspec.Struct, frozen=True, tag=str.lower, forbid_unknown_fields=True, omit_defaults=True):
-    """A field that a node does not know is refused, never ignored."""
+    """The base of the requests that a customer sends to a node over SSH.
+
+    A field that a node does not know is refused, never ignored.
+    """
 
 
 class Exec(_Request, frozen=True):
-    """Runs a command; without one, a shell."""
+    """An SSH request to run a command in a container; without one, a shell."""
 
     argv: tuple[bytes, ...] = ()
     user: Annotated[str, msgspec.Meta(pattern=rf"\A({USER})?\Z")] = ""
@@ -49,7 +52,10 @@ class Exec(_Request, frozen=True):
 
 
 class Run(_Request, frozen=True):
-    """Runs a command behind the container's entry point, or behind ``entrypoint``; also if its program does not run."""
+    """An SSH request for ``workloadmanager run``.
+
+    Runs a command behind the container's entry point, or behind ``entrypoint``; also if its program does not run.
+    """
 
     argv: tuple[bytes, ...] = ()
     user: Annotated[str, msgspec.Meta(pattern=rf"\A({USER})?\Z")] = ""
@@ -59,7 +65,7 @@ class Run(_Request, frozen=True):
 
 
 class Logs(_Request, frozen=True):
-    """Writes the logs: all, or the last lines."""
+    """An SSH request for the logs of a container: all, or the last lines."""
 
     lines: Annotated[int, msgspec.Meta(ge=0)] = 0
     follow: bool = False
@@ -68,11 +74,11 @@ class Logs(_Request, frozen=True):
 
 
 class Restart(_Request, frozen=True):
-    """Stops the container, and ends when it runs again."""
+    """An SSH request to restart a container. It ends when that runs again."""
 
 
 class Export(_Request, frozen=True):
-    """Writes the content of a folder as tar."""
+    """An SSH request for the content of a container's folder, as tar."""
 
     path: bytes
     pause: bool = False
@@ -81,7 +87,10 @@ class Export(_Request, frozen=True):
 
 
 class Import(_Request, frozen=True):
-    """Unpacks its input into a folder. With ``stop``, the container's program is stopped meanwhile."""
+    """An SSH request to import a tar archive into a container.
+
+    Unpacks its input into a folder. With ``stop``, the container's program is stopped meanwhile.
+    """
 
     path: bytes
     stop: bool = False
@@ -90,47 +99,58 @@ class Import(_Request, frozen=True):
 
 
 class Compare(_Request, frozen=True):
-    """Fails if its input, an archive whose files can be empty, would replace a file by one of another kind."""
+    """An SSH request to check an import beforehand.
+
+    Fails if its input, an archive whose files can be empty, would replace a file by one of another kind.
+    """
 
     path: bytes
 
 
 class Resolve(_Request, frozen=True):
-    """Writes the path to which a path leads through all of its links."""
+    """An SSH request for the path to which a path in a container leads through all of its links."""
 
     path: bytes
 
 
 class Fill(_Request, frozen=True):
-    """Empties a folder on a volume, and unpacks its input there. Only an app that awaits its data allows this."""
+    """An SSH request to fill a volume of a new app with its data from Docker.
+
+    Empties a folder on a volume, and unpacks its input there. Only an app that awaits its data allows this.
+    """
 
     path: bytes
     revision: int  # the current one; a later one ends the tool
 
 
 class Usage(_Request, frozen=True):
-    """Writes a `UsageReport`, as JSON."""
+    """An SSH request for the processor, memory and disk that a container uses: a `UsageReport`, as JSON."""
 
 
 class Top(_Request, frozen=True):
-    """Writes a JSON list with each `Process` of the container."""
+    """An SSH request for the processes of a container: a JSON list with each `Process`."""
 
 
 class Written(_Request, frozen=True):
-    """Writes a JSON list with examples of the files that a container has written in a folder, and not to a volume."""
+    """An SSH request for the files that a container has written outside its volumes.
+
+    Writes a JSON list with examples of the files that a container has written in a folder, and not to a volume.
+    """
 
     path: bytes
     ignored: tuple[str, ...] = ()  # the endings of the names of files and folders that do not count
 
 
 class Survey(_Request, frozen=True):
-    """Writes a `SurveyReport` on the volume at a mount point, as JSON."""
+    """An SSH request for the files of the volume at a mount point: a `SurveyReport`, as JSON."""
 
     path: bytes
 
 
 class FindClashes(_Request, frozen=True):
-    """Reads the digests of new files by their paths in the volume at a mount point, as JSON.
+    """An SSH request for the files that both the customer and the app have changed.
+
+    Reads the digests of new files by their paths in the volume at a mount point, as JSON.
 
     Writes a JSON list of the paths at which they would replace what a program has written.
     """
@@ -139,18 +159,27 @@ class FindClashes(_Request, frozen=True):
 
 
 class Backup(_Request, frozen=True):
-    """In a backup container: takes a snapshot that begins after this request, and writes that `Snapshot` as JSON."""
+    """An SSH request for a backup.
+
+    In a backup container: takes a snapshot that begins after this request, and writes that `Snapshot` as JSON.
+    """
 
 
 class Offer(_Request, frozen=True):
-    """In a code volume: makes room for an image of a ``revision``, and writes a JSON list of its missing blobs."""
+    """An SSH request that announces the upload of an image.
+
+    In a code volume: makes room for an image of a ``revision``, and writes a JSON list of its missing blobs.
+    """
 
     manifest: ImageManifest
     revision: int
 
 
 class Upload(_Request, frozen=True):
-    """After `Offer`: reads these ``blobs`` as one zlib stream. Now and then, it writes a line with the bytes so far."""
+    """An SSH request that uploads the layers of an image.
+
+    After `Offer`: reads these ``blobs`` as one zlib stream. Now and then, it writes a line with the bytes so far.
+    """
 
     manifest: ImageManifest
     revision: int
@@ -158,7 +187,9 @@ class Upload(_Request, frozen=True):
 
 
 class OfferFolder(_Request, frozen=True):
-    """In a code volume: reads the `FolderIndex` of a ``revision`` as a zstd stream, and makes room for its files.
+    """An SSH request that announces the upload of a mounted folder.
+
+    In a code volume: reads the `FolderIndex` of a ``revision`` as a zstd stream, and makes room for its files.
 
     Writes a digit for each file of the index: 1 if its content has to be uploaded, and otherwise 0.
     """
@@ -169,7 +200,10 @@ class OfferFolder(_Request, frozen=True):
 
 
 class UploadFolder(_Request, frozen=True):
-    """After `OfferFolder`: reads those files as one zstd stream, each after its length. It writes as `Upload` does."""
+    """An SSH request that uploads the files of a mounted folder.
+
+    After `OfferFolder`: reads those files as one zstd stream, each after its length. It writes as `Upload` does.
+    """
 
     digest: str
     revision: int

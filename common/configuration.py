@@ -21,7 +21,7 @@ Strings = str | tuple[str, ...]
 
 
 class Option(NamedTuple):
-    """How an option of the service is given."""
+    """How an option of the server is given: by a flag, a variable, or a key of its file."""
 
     table: str  # its table in the configuration file
     takes: str  # "flag", "text", "texts", "file" or "folders"; relative paths begin at the folder of the file

@@ -100,11 +100,11 @@ def _refuse_values(max_values: int) -> InputError:
 
 def check_arguments(arguments: Mapping[str, object], max_values: int) -> None:
     """Refuse the decoded arguments of a call if a text or a list is too long, or they are too many or too deep."""
-    _Walk(max_values).check(dict(arguments), (), is_document=False)
+    _ValueCounter(max_values).check(dict(arguments), (), is_document=False)
 
 
-class _Walk:
-    """Goes through the values of one request, and counts them."""
+class _ValueCounter:
+    """Counts the values of one request, to refuse one that is too large."""
 
     def __init__(self, max_values: int) -> None:
         self._max_values = max_values

@@ -35,7 +35,7 @@ _PAYMENT: Mapping[str, Callable[[EarningsPayment], str]] = {
 
 
 class Earnings(NamedTuple):
-    """What `farms_earnings` returns, from all its pages."""
+    """What a farm has earned, as `farms_earnings` returns it on all its pages."""
 
     months: Sequence[EarningsMonth]
     payments: Sequence[EarningsPayment]  # sorted by when they were confirmed, or began on credit; with deposits

@@ -389,7 +389,10 @@ WATCH = "_watch"
 
 
 class Worker(Actor):
-    """Calls the functions that it is sent, and replies with their results. The log shows the name of the subclass."""
+    """An actor that runs slow work for the event loop of the server.
+
+    Calls the functions that it is sent, and replies with their results. The log shows the name of the subclass.
+    """
 
     def on_receive(self, message: Callable[[], object]) -> object:
         """Call a function."""
@@ -397,8 +400,8 @@ class Worker(Actor):
 
 
 class Login(Worker):
-    """Verifies logins."""
+    """The actor that verifies logins."""
 
 
 class Watch(Worker):
-    """Collects health and metrics."""
+    """The actor that collects health and metrics."""

@@ -57,7 +57,7 @@ class ConnectionSlot:
 
 @dataclass(slots=True)
 class _Usage:
-    """What one address has, or all together."""
+    """The connections and the memory that clients without a login hold, at one address or at all."""
 
     slots: OrderedDict[ConnectionSlot, None] = field(default_factory=OrderedDict)  # the oldest first
     size: int = 0

@@ -18,7 +18,9 @@ MAX_OWNER = 65_535
 """The highest id of a user or a group in a container."""
 
 
-class _Entry(NamedTuple):
+class _SurveyedFile(NamedTuple):
+    """A file that a survey has found in a mount of a Docker container."""
+
     path: PurePosixPath  # in the mount
     size: int  # bytes
     owner: int  # the higher one of its user and its group
@@ -35,7 +37,7 @@ class MountSurvey:
     size: int = 0  # bytes
     has_files: bool = False
     is_whole: bool = False
-    stray: _Entry | None = None  # one whose owner no container can have
+    stray: _SurveyedFile | None = None  # one whose owner no container can have
     failure: str = ""  # why they cannot be read
 
     @property
@@ -68,7 +70,7 @@ def survey_mount(
         return MountSurvey(failure=error.message)
 
 
-def _sum_up(entries: Iterable[_Entry], inner_mounts: Collection[PurePosixPath]) -> MountSurvey:
+def _sum_up(entries: Iterable[_SurveyedFile], inner_mounts: Collection[PurePosixPath]) -> MountSurvey:
     survey = MountSurvey()
     with suppress(_OutOfTime):
         for entry in entries:
@@ -82,7 +84,7 @@ def _sum_up(entries: Iterable[_Entry], inner_mounts: Collection[PurePosixPath]) 
     return survey
 
 
-def _walk(folder: Path, deadline: float) -> Iterator[_Entry]:
+def _walk(folder: Path, deadline: float) -> Iterator[_SurveyedFile]:
     linked = set[tuple[int, int]]()  # the files with several names that are counted
     waiting = [(PurePosixPath(), folder.stat())]
     while waiting:
@@ -92,7 +94,7 @@ def _walk(folder: Path, deadline: float) -> Iterator[_Entry]:
         counts = stat.S_ISREG(status.st_mode) and inode not in linked
         if counts and status.st_nlink > 1:
             linked.add(inode)
-        yield _Entry(path, status.st_size if counts else 0, max(status.st_uid, status.st_gid))
+        yield _SurveyedFile(path, status.st_size if counts else 0, max(status.st_uid, status.st_gid))
         if stat.S_ISDIR(status.st_mode):
             waiting += _list_folder(folder, path)
 
@@ -107,14 +109,14 @@ def _list_folder(folder: Path, path: PurePosixPath) -> list[tuple[PurePosixPath,
     return entries
 
 
-def _read_archive(chunks: Iterator[bytes], deadline: float) -> Iterator[_Entry]:
+def _read_archive(chunks: Iterator[bytes], deadline: float) -> Iterator[_SurveyedFile]:
     def read_in_time() -> Iterator[bytes]:
         for chunk in chunks:
             yield chunk
             _check_time(deadline)
 
     for member in iter_members(read_in_time()):
-        yield _Entry(PurePosixPath(member.name.lstrip("/")), member.size, max(member.uid, member.gid))
+        yield _SurveyedFile(PurePosixPath(member.name.lstrip("/")), member.size, max(member.uid, member.gid))
 
 
 def _check_time(deadline: float) -> None:

@@ -125,7 +125,7 @@ def _rewrite(chunks: Iterator[bytes], pieces: Iterator[bytes], end: bytes = TAR_
 def iter_members(chunks: Iterator[bytes]) -> Iterator[tarfile.TarInfo]:
     """Yield the members of an archive, without their content."""
     try:
-        with tarfile.open(fileobj=_Stream(chunks), mode="r|") as archive:
+        with tarfile.open(fileobj=_ChunkReader(chunks), mode="r|") as archive:
             yield from _read_members(archive)
     except tarfile.TarError as error:
         raise Unavailable(f"the archive cannot be read: {error}") from error
@@ -141,7 +141,7 @@ def _copy_other_members(chunks: Iterator[bytes], paths: Collection[PurePosixPath
     def is_left_out(name: str) -> bool:
         return any(PurePosixPath(name.lstrip("/")).is_relative_to(path) for path in paths)
 
-    with tarfile.open(fileobj=_Stream(chunks), mode="r|") as archive:
+    with tarfile.open(fileobj=_ChunkReader(chunks), mode="r|") as archive:
         for member in _read_members(archive):
             if is_left_out(member.name):
                 continue
@@ -151,7 +151,7 @@ def _copy_other_members(chunks: Iterator[bytes], paths: Collection[PurePosixPath
 
 
 def _copy_only_file(chunks: Iterator[bytes], edit: Callable[[tarfile.TarInfo], None]) -> Iterator[bytes]:
-    with tarfile.open(fileobj=_Stream(chunks), mode="r|") as archive:
+    with tarfile.open(fileobj=_ChunkReader(chunks), mode="r|") as archive:
         for number, member in enumerate(_read_members(archive)):
             if number or not member.isfile():
                 raise Conflict(f"{printable(member.name)} is no plain file any more")
@@ -167,8 +167,8 @@ def _copy_member(archive: tarfile.TarFile, member: tarfile.TarInfo) -> Iterator[
     return _write_member(member, content)
 
 
-class _Stream(io.RawIOBase):
-    """Some chunks as a file."""
+class _ChunkReader(io.RawIOBase):
+    """Lets tarfile read some chunks of bytes as a file."""
 
     def __init__(self, chunks: Iterator[bytes]) -> None:
         self._chunks = chunks

@@ -11,7 +11,7 @@ from ...errors import Conflict, InputError, as_warning
 from ...models.replies import ReservationWithStatus
 from ...rules.validation._warnings import describe_files_beside
 from .._app import App
-from .._context import Context
+from .._context import OperationContext
 from .._guards import require_backups
 from .._planner import make_planner
 from .._plans import Plan, attach_steps
@@ -29,7 +29,7 @@ _REPORT_TIMEOUT = 60  # seconds
 
 
 def plan_store(
-    context: Context, name: str, size: str, image: str, placement: PlacementOptions, *, renew: bool
+    context: OperationContext, name: str, size: str, image: str, placement: PlacementOptions, *, renew: bool
 ) -> Plan[App]:
     """Plan to order a backup store, or to enlarge the one with this name."""
     manager = context.manager
@@ -63,12 +63,12 @@ def plan_store(
     return attach_steps(plan, context, lambda context: _finish(context, plan, context.sign_planned(plan.change)))
 
 
-def _finish(context: Context, plan: Plan[App], store: App) -> App:
+def _finish(context: OperationContext, plan: Plan[App], store: App) -> App:
     """Sign the renewals of a store if its plan has them, and wait until it runs."""
     return context.wait(sign_included_renewal(context, plan, store))
 
 
-def back_up(context: Context, app: App) -> rules.Snapshot:
+def back_up(context: OperationContext, app: App) -> rules.Snapshot:
     """Take a snapshot, and return it once the server lists it. Before that, a restore would take the one before."""
     require_backups(app)
     with context.connect(app.status.backup.workload_id) as connection:
@@ -88,21 +88,21 @@ def _warn_of_files_beside(app: ReservationWithStatus) -> Iterator[str]:
             yield as_warning(f"{describe_files_beside(names.get(result.workload_id) or result.workload_id, files)}.")
 
 
-def find_repository(context: Context, app_or_url: AppOrUrl) -> drafts.Repository:
+def find_repository(context: OperationContext, app_or_url: AppOrUrl) -> drafts.Repository:
     """Return the repository of an app, or the one at a URL, with its password."""
     if isinstance(app_or_url, str):
         return open_repository(app_or_url, context.keys[-1], context.variables)
     return drafts.find_repository(context.manager, context.keys, context.find_app(app_or_url).id)
 
 
-def list_snapshots(context: Context, app_or_url: AppOrUrl) -> list[drafts.RestorePoint]:
+def list_snapshots(context: OperationContext, app_or_url: AppOrUrl) -> list[drafts.RestorePoint]:
     """Return the snapshots that the server knows of an app, or those in the repository at a URL."""
     if isinstance(app_or_url, str):
         return drafts.fetch_points(context.manager, find_repository(context, app_or_url))
     return drafts.list_points(context.manager, context.find_app(app_or_url))
 
 
-def plan_deletion(context: Context, app_or_url: AppOrUrl) -> Plan[str]:
+def plan_deletion(context: OperationContext, app_or_url: AppOrUrl) -> Plan[str]:
     """Plan to delete all snapshots in a repository. The result is its URL."""
     manager = context.manager
     if app_or_url == AppName(""):
@@ -117,7 +117,7 @@ def plan_deletion(context: Context, app_or_url: AppOrUrl) -> Plan[str]:
         other_urls = {point.url for point in list_snapshots(context, app_or_url)} - {repository.url}
         warnings += [f"Its other snapshots stay, until: backup delete {url}" for url in sorted(other_urls)]
 
-    def carry_out(context: Context) -> str:
+    def carry_out(context: OperationContext) -> str:
         _refuse_if_used(context, repository.url)  # a restore may have begun since the plan was made
         if eviction:
             context.wait(context.sign_unseen(eviction))
@@ -129,7 +129,7 @@ def plan_deletion(context: Context, app_or_url: AppOrUrl) -> Plan[str]:
     return attach_steps(plan, context, carry_out)
 
 
-def _refuse_if_used(context: Context, url: str) -> None:
+def _refuse_if_used(context: OperationContext, url: str) -> None:
     """Refuse a repository that an app writes to, or that has the only backups of a restored app."""
     for reservation, status in drafts.list_reservations(context.manager, context.customer.tid).entries:
         if reservation.next_action not in rules.LIVE or not status.backup.workload_id:

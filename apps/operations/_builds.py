@@ -16,7 +16,7 @@ from ...drafts.building._code_volume import count_image_bytes
 from ...drafts.building._jobs import ReadyImage, provide_image
 from ...drafts.building._saved import SavedImage
 from ...rules.hosting._uploads import is_uploaded
-from .._context import Context
+from .._context import OperationContext
 from .._events import Progress, Question, Step
 
 
@@ -29,7 +29,7 @@ class BuiltImages:
 
 
 @dataclass(frozen=True)
-class Builds:
+class ProjectBuilds:
     """A project that has services with ``build``, and the options for them."""
 
     project: drafts.Project
@@ -39,7 +39,11 @@ class Builds:
     pull: bool
 
     def provide(
-        self, context: Context, draft: drafts.AppDefinition, host: drafts.BuildTarget, require_route: Callable[[], None]
+        self,
+        context: OperationContext,
+        draft: drafts.AppDefinition,
+        host: drafts.BuildTarget,
+        require_route: Callable[[], None],
     ) -> BuiltImages:
         """Give a draft its images, and return the new ones. A dry run builds and pushes nothing.
 
@@ -67,7 +71,7 @@ class Builds:
         names = {job.service.name: images[job.service.name].removeprefix("docker://") for job in plan.jobs}
         return BuiltImages(names, uploads)
 
-    def _run_jobs(self, context: Context, jobs: list[drafts.BuildJob]) -> dict[str, ReadyImage]:
+    def _run_jobs(self, context: OperationContext, jobs: list[drafts.BuildJob]) -> dict[str, ReadyImage]:
         """Build each image once, push or save it, and return the images by service."""
         builder = drafts.Builder()
         if all(is_uploaded(job.repository) for job in jobs):
@@ -89,5 +93,5 @@ class Builds:
         return images
 
 
-def _report_line(context: Context, service: str, line: str) -> None:
+def _report_line(context: OperationContext, service: str, line: str) -> None:
     context.on_event(Progress(f"{service} | {line}"))

@@ -14,7 +14,7 @@ from ...models.replies import ReservationWithStatus
 from ...rules.reservation._backups import KEPT_FEATURE
 from .._app import App, is_live, list_hosts, list_own_gwids
 from .._balance_checks import MAX_DAYS, count_covered_days
-from .._context import Context
+from .._context import OperationContext
 from .._plans import Plan, attach_steps
 from .._reach import review_leaving
 from .._signing import sign_reservation
@@ -37,7 +37,7 @@ class CopyDestination:
     backups: drafts.BackupChoice
 
     @classmethod
-    def read(cls, context: Context, placement: PlacementOptions, backup: str) -> Self:
+    def read(cls, context: OperationContext, placement: PlacementOptions, backup: str) -> Self:
         """Read what the customer has typed."""
         requirements = placement.read_requirements(context.manager)
         return cls(requirements, placement.read_seconds(), read_backup_choice({"to": backup}, context.variables))
@@ -61,7 +61,9 @@ class CopyOrder:
     original_id: int  # the reservation that the snapshot was taken of; 0 if the server does not know it
     warnings: Sequence[str] = ()
 
-    def plan(self, context: Context, home: CopyDestination, go_on: Callable[[Context, App], App]) -> Plan[App]:
+    def plan(
+        self, context: OperationContext, home: CopyDestination, go_on: Callable[[OperationContext, App], App]
+    ) -> Plan[App]:
         """Plan the new reservation. ``go_on`` has the steps after it is signed."""
         backups, admission = home.backups.resolve_for_copy(context.manager, context.customer, self.name, self.source)
         if not context.dry_run:
@@ -80,14 +82,14 @@ class CopyOrder:
             plan.warnings += describe_replaced(self.replaced)
             plan.warnings += review_leaving(context.manager, self.replaced)
 
-        def carry_out(context: Context) -> App:
+        def carry_out(context: OperationContext) -> App:
             admit(context, admission)
             return go_on(context, context.sign_order(order))
 
         return attach_steps(plan, context, carry_out)
 
     def _fit_to_balances(
-        self, context: Context, home: CopyDestination, backups: drafts.BackupConfig, order: drafts.NewOrder
+        self, context: OperationContext, home: CopyDestination, backups: drafts.BackupConfig, order: drafts.NewOrder
     ) -> drafts.NewOrder:
         """Return an order for as many days as the customer's balances start at once; unchanged if she has none."""
         status = order.dry_run.status
@@ -100,7 +102,7 @@ class CopyOrder:
         warning = as_warning(f"it is ordered for only {days} days, as your balance is low. Pay in before it ends.")
         return replace(fitted, remarks=[*fitted.remarks, warning])
 
-    def _draft(self, context: Context, home: CopyDestination, backups: drafts.BackupConfig) -> drafts.NewOrder:
+    def _draft(self, context: OperationContext, home: CopyDestination, backups: drafts.BackupConfig) -> drafts.NewOrder:
         manager = context.manager
         now = context.now
         spec = self.copy.make_spec()
@@ -146,21 +148,21 @@ def name_copy(original: ReservationWithStatus) -> str:
     return original.status.name or f"app-{original.reservation.id}"
 
 
-def _withdraw_unsigned(context: Context, name: str) -> None:
+def _withdraw_unsigned(context: OperationContext, name: str) -> None:
     """Take back a copy that was registered, and never signed. It would keep its name for a day."""
     for reservation, status in drafts.list_reservations(context.manager, context.customer.tid).find_named(name):
         if status.replaces and str(reservation.next_action) == "create":
             sign_reservation(context.manager, reservation, rules.Purpose.delete, *context.customer)
 
 
-def await_data(context: Context, app: App) -> App:
+def await_data(context: OperationContext, app: App) -> App:
     """Wait for the containers and volumes of an app. A restore comes first, as it goes on if a service fails."""
     if app.status.backup.workload_id:
         app = context.wait(app, only=[app.status.backup.workload_id])
     return context.wait(app, only=list_own_gwids(app))
 
 
-def await_names(context: Context, app: App) -> App:
+def await_names(context: OperationContext, app: App) -> App:
     """Wait for the public names of an app that has its data, unless a published service is stopped."""
     stopped = {workload.workload_id for workload in app.status.workloads if workload.stopped}
     if any(site.workload_id in stopped for site in app.status.sites):

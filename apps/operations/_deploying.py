@@ -15,7 +15,7 @@ from ...models.documents import Reservation
 from ...rules.hosting._signed_text import AWAITS_DATA, append_field, read_awaits_data
 from ...rules.validation._moving_in import FILL_FEATURE
 from .._app import App, list_own_gwids
-from .._context import Context
+from .._context import OperationContext
 from .._events import Progress, Question
 from .._guards import find_suspension, refuse_expired
 from .._planner import DataLossConsent, make_planner
@@ -26,7 +26,7 @@ from ..local._files import File, abridge_notes, describe_note, draft_file, read_
 from ..local._old_project import DockerProject
 from ..local._sources import Logins, make_sources, read_backup_choice
 from ._app_files import AppFiles
-from ._builds import Builds, BuiltImages
+from ._builds import BuiltImages, ProjectBuilds
 from ._moving_in import await_images, can_take_over, find_old_project, move_in, plan_wait_for_start, warn_of_space
 from ._ordering import PlacementOptions, admit, check_placement, make_order_plan, review_backups
 from ._renewing import include_renewal, renew_by_default, sign_included_renewal
@@ -52,7 +52,7 @@ class UpOptions:
     renew: bool
 
 
-def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
+def plan_up(context: OperationContext, file: File, options: UpOptions) -> Plan[App]:
     """Plan to change the live reservation of a file, or else to order one."""
     manager = context.manager
     tid = context.customer.tid
@@ -72,7 +72,7 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
         context.require_customer(draft.customer_tid)
     builds = None
     if project and project.list_built():
-        builds = Builds(project, file.folder, sources, options.build, options.pull)
+        builds = ProjectBuilds(project, file.folder, sources, options.build, options.pull)
     backups = read_backup_choice(options.backups, context.variables, project.backup if project else None)
     up = _UpRequest(draft, replace(options, take_over=_read_names(options.take_over)), backups, builds, project, files)
     seconds = placement.read_seconds()
@@ -107,7 +107,7 @@ def plan_up(context: Context, file: File, options: UpOptions) -> Plan[App]:
     return up.plan_order(context, seconds, existing)
 
 
-def _refuse_empty_passwords(context: Context, project: drafts.Project | None) -> None:
+def _refuse_empty_passwords(context: OperationContext, project: drafts.Project | None) -> None:
     if project and project.unset_passwords and not context.dry_run:
         names = [printable(name) for name in project.unset_passwords]
         reason = f"the file reads passwords that are not set: {', '.join(names)}"
@@ -117,7 +117,7 @@ def _refuse_empty_passwords(context: Context, project: drafts.Project | None) ->
         raise InputError(f"{reason}; {advice}", path=path)
 
 
-def _confirm_unlisted_names(context: Context, names: Sequence[str]) -> None:
+def _confirm_unlisted_names(context: OperationContext, names: Sequence[str]) -> None:
     """Let the customer decide on the public names that the file's list lacks, and that she may have given by a flag."""
     if not names:
         return
@@ -146,7 +146,7 @@ def _add_features(requirements: drafts.Requirements, options: UpOptions) -> draf
     return replace(requirements, features=requirements.features | {FILL_FEATURE})
 
 
-def _mention_left_snapshots(context: Context, name: str) -> list[str]:
+def _mention_left_snapshots(context: OperationContext, name: str) -> list[str]:
     """Return a line for the plan of a new app, if an ended one with its name has left backups."""
     points = list_left_points(context.manager, context.customer.tid, name)
     if not points:
@@ -177,12 +177,12 @@ class _UpRequest:
     draft: drafts.AppDefinition
     options: UpOptions
     backups: drafts.BackupChoice
-    builds: Builds | None
+    builds: ProjectBuilds | None
     project: drafts.Project | None
     files: AppFiles
     old: DockerProject | None = None  # from which it gets its data
 
-    def plan_order(self, context: Context, seconds: int, ending: Reservation | None) -> Plan[App]:
+    def plan_order(self, context: OperationContext, seconds: int, ending: Reservation | None) -> Plan[App]:
         """Plan a new reservation. ``ending`` is an earlier one of that name, which is being deleted."""
         draft = self.draft
         customer = context.customer
@@ -214,7 +214,7 @@ class _UpRequest:
         if self.options.renew:
             include_renewal(plan, order.dry_run.status)
 
-        def carry_out(context: Context) -> App:
+        def carry_out(context: OperationContext) -> App:
             admit(context, admission)
             app = sign_included_renewal(context, plan, context.sign_order(order))
             upload(context, app, built.uploads, self.files.list_missing())
@@ -224,10 +224,12 @@ class _UpRequest:
 
         return attach_steps(plan, context, carry_out)
 
-    def _move_in(self, context: Context, app: App, old: DockerProject) -> App:
+    def _move_in(self, context: OperationContext, app: App, old: DockerProject) -> App:
         return await_images(context, app) if self.options.no_start else move_in(context, app, old)
 
-    def _place[Placed](self, context: Context, place: Callable[[], Placed], ending: Reservation | None) -> Placed:
+    def _place[Placed](
+        self, context: OperationContext, place: Callable[[], Placed], ending: Reservation | None
+    ) -> Placed:
         """Place a new reservation. An earlier one of that name may hold its capacity or ports until it is deleted."""
         try:
             return place()
@@ -238,7 +240,7 @@ class _UpRequest:
         await_deletion(context.manager, ending.id, context.timeout)
         return place()
 
-    def plan_change(self, context: Context, reservation_id: int) -> Plan[App]:
+    def plan_change(self, context: OperationContext, reservation_id: int) -> Plan[App]:
         """Plan the revision that makes a reservation match the file."""
         manager = context.manager
         options = self.options
@@ -279,7 +281,7 @@ class _UpRequest:
         if options.renew:
             include_renewal(plan, change.present.reply.status)
 
-        def carry_out(context: Context) -> App:
+        def carry_out(context: OperationContext) -> App:
             self._check_start(context, change)  # another copy may have started since the plan was made
             admit(context, admission)
             app = sign_included_renewal(context, plan, context.sign_planned(plan.change))
@@ -292,7 +294,7 @@ class _UpRequest:
 
         return attach_steps(plan, context, carry_out)
 
-    def _review_files(self, context: Context, plan: ChangePlan, project: drafts.Project) -> None:
+    def _review_files(self, context: OperationContext, plan: ChangePlan, project: drafts.Project) -> None:
         change = plan.change
         if change.text:
             plan.warnings += self.files.describe(project)
@@ -300,7 +302,7 @@ class _UpRequest:
         if self.files.list_missing():
             require_route(context.manager, change.present.reply.reservation, is_for_code=False)
 
-    def plan_backups(self, context: Context, reservation_id: int) -> Plan[App]:
+    def plan_backups(self, context: OperationContext, reservation_id: int) -> Plan[App]:
         """Plan only to turn the backups of a suspended app on or off, whatever else its file says by now."""
         manager = context.manager
         backups, admission = self.backups.resolve(manager, context.customer, self.draft.name, reservation_id)
@@ -311,13 +313,13 @@ class _UpRequest:
         plan = make_planner(context, base).plan(change)
         plan.warnings.append("It is suspended, so only its backups change, and the rest of the file is ignored.")
 
-        def carry_out(context: Context) -> App:
+        def carry_out(context: OperationContext) -> App:
             admit(context, admission)
             return context.wait(context.sign_planned(plan.change))
 
         return attach_steps(plan, context, carry_out)
 
-    def _check_start(self, context: Context, change: drafts.Change) -> None:
+    def _check_start(self, context: OperationContext, change: drafts.Change) -> None:
         """Refuse to start services while another copy of their app runs."""
         base = change.present
         if self.options.no_start:
@@ -326,7 +328,7 @@ class _UpRequest:
         if base.down or (names_services and (base.current.stopped or base.newest.stopped)):
             drafts.check_sole_writer(context.manager, base)
 
-    def _delete_volumes(self, context: Context, app: App, unmounting: drafts.Change) -> App:
+    def _delete_volumes(self, context: OperationContext, app: App, unmounting: drafts.Change) -> App:
         """Wait for the revision that unmounts some volumes, and then delete them by a second one."""
         if app.status.waiting:
             context.warn(["Once this revision runs, give the same command again, to delete the data."])

@@ -14,7 +14,7 @@ from ...models.replies import StatusWorkload
 from ...rules.hosting._option_labels import describe_ports
 from ...schema import near_miss
 from .._app import App, is_live, name_user, read_app
-from .._context import Context
+from .._context import OperationContext
 from .._errors import SignaturesNeeded
 from .._events import Signed
 from .._guards import refuse_expired, warn_of_deleted_backups, warn_of_unsaved_data
@@ -28,7 +28,12 @@ _ALL_FOLDERS = "all"
 
 
 def plan_down(
-    context: Context, reservation_id: int, services: Collection[str], delete_data: Collection[str], *, volumes: bool
+    context: OperationContext,
+    reservation_id: int,
+    services: Collection[str],
+    delete_data: Collection[str],
+    *,
+    volumes: bool,
 ) -> Plan[App]:
     """Plan to stop an app or some of its services. With ``volumes``, or if it has never run, it is deleted."""
     if services and (volumes or delete_data):
@@ -62,7 +67,7 @@ def _advise_deletion(app: App) -> str:
 # Stopping
 
 
-def _plan_stop(context: Context, app: App, services: Collection[str]) -> Plan[App]:
+def _plan_stop(context: OperationContext, app: App, services: Collection[str]) -> Plan[App]:
     _refuse_cosigner(context, app)
     refuse_expired(app)
     planner = make_planner(context, context.read_base(app.id))
@@ -75,7 +80,7 @@ def _plan_stop(context: Context, app: App, services: Collection[str]) -> Plan[Ap
     return attach_steps(plan, context, lambda context: await_services(context, plan.change, workload_ids))
 
 
-def _refuse_cosigner(context: Context, app: App) -> None:
+def _refuse_cosigner(context: OperationContext, app: App) -> None:
     if context.customer.tid == app.reservation.customer_tid:
         return
     message = f"only {name_user(context.manager, app.reservation.customer_tid)} can stop reservation {app.id}"
@@ -102,7 +107,7 @@ def _iter_what_stays(app: App, *, comes_back: bool) -> Iterator[str]:
 # Deleting
 
 
-def _plan_deletion(context: Context, app: App, delete_data: Collection[str]) -> Plan[App]:
+def _plan_deletion(context: OperationContext, app: App, delete_data: Collection[str]) -> Plan[App]:
     """Plan to sign the deletion of an app, as its customer or a co-signer."""
     reservation = app.reservation
     signers = reservation.data_reservation.signing_request_delete.signers or [reservation.customer_tid]
@@ -173,7 +178,7 @@ def _iter_missing_copies(app: App) -> Iterator[str]:
         yield printable(f"Your own folders lack what the app has written to {', '.join(names)}.")
 
 
-def _delete(app: App, context: Context) -> App:
+def _delete(app: App, context: OperationContext) -> App:
     """Sign the deletion, unless the app is no longer the one that the plan has shown."""
     label = AppLabel.of(app)
     latest = read_app(context.manager, app.id)

@@ -10,14 +10,16 @@ from ...errors import Conflict, InputError, printable
 from ...models.replies import SigningProgress
 from ...schema import NOT_SET
 from .._app import App, read_app
-from .._context import Context, refuse_stale_plan
+from .._context import OperationContext, refuse_stale_plan
 from .._errors import SignaturesNeeded
 from .._events import Progress, Signed
 from .._plans import ExtensionPlan, Plan, attach_steps
 from .._signing import sign_reservation
 
 
-def plan_extend(context: Context, reservation_id: int, duration: str, until: str, *, keep_replaced: bool) -> Plan[App]:
+def plan_extend(
+    context: OperationContext, reservation_id: int, duration: str, until: str, *, keep_replaced: bool
+) -> Plan[App]:
     """Plan to ask for a later end. The present end takes an earlier request back."""
     app = read_app(context.manager, reservation_id)
     context.require_customer(app.reservation.customer_tid)
@@ -59,7 +61,7 @@ def _read_end(duration: str, until: str, present_end: int) -> int:
     return present_end + seconds
 
 
-def _extend(app: App, end: int, context: Context) -> App:
+def _extend(app: App, end: int, context: OperationContext) -> App:
     """Sign a request for an end, also as its farmer. The same request again adds nothing."""
     number = app.status.requests + 1
     if _list_awaited_signers(app) and end == app.status.asked:

@@ -21,7 +21,7 @@ from ...models.manager import Manager
 from ...models.replies import ReservationWithStatus, StatusSnapshot
 from ...rules.status._phases import read_damage
 from .._app import App, as_app, describe_dead_node, has_cosigners, is_live, select_own_workloads
-from .._context import Context
+from .._context import OperationContext
 from .._events import Progress, Question, Step
 from .._guards import require_backups, require_uploads
 from .._planner import make_planner
@@ -36,7 +36,7 @@ _MAX_PRELOADS = 3
 _QUICK_PRELOAD = 60  # seconds; after a longer one, much has changed again
 
 
-def plan_move(context: Context, app: App, home: CopyDestination, hide_data: Sequence[str]) -> Plan[App]:
+def plan_move(context: OperationContext, app: App, home: CopyDestination, hide_data: Sequence[str]) -> Plan[App]:
     """Plan a move, or the rest of one that has begun."""
     if not home.is_named:
         raise InputError("name where it moves to, with --node or --farm", next_step="node list")
@@ -44,7 +44,7 @@ def plan_move(context: Context, app: App, home: CopyDestination, hide_data: Sequ
     old_id = copy.status.replaces if copy else app.id
     move = _Move(context, old_id, hide_data, home.requirements.gateway)
 
-    def carry_out(context: Context, copy: App) -> App:
+    def carry_out(context: OperationContext, copy: App) -> App:
         return replace(move, context=context).carry_out(copy.id)
 
     if copy is None:
@@ -70,9 +70,9 @@ def _find_copy(manager: Manager, app: App, home: CopyDestination) -> App | None:
 
 @dataclass(frozen=True)
 class _Move:
-    """The steps of one move."""
+    """The steps that move an app to another node."""
 
-    context: Context
+    context: OperationContext
     old_id: int
     hide_data: Sequence[str]
     gateway: str

@@ -25,7 +25,7 @@ from ...models.manager import Manager
 from ...models.node_lookup import look_up_node
 from ...rules.hosting._signed_text import read_awaits_data
 from .._app import App, has_cosigners, list_hosts, list_own_gwids
-from .._context import Context, refuse_stale_plan
+from .._context import OperationContext, refuse_stale_plan
 from .._errors import SignaturesNeeded
 from .._events import Progress, Step
 from .._plans import Plan, attach_steps
@@ -44,7 +44,13 @@ _GIB = 2**30
 
 
 def find_old_project(
-    context: Context, project: drafts.Project, name: str, folder: Path, sources: drafts.Sources, *, no_start: bool
+    context: OperationContext,
+    project: drafts.Project,
+    name: str,
+    folder: Path,
+    sources: drafts.Sources,
+    *,
+    no_start: bool,
 ) -> DockerProject:
     """Return the old containers of a project, with all lines for the plan. A dry run only warns of obstacles."""
     old = DockerProject(project, name, folder, _LONG_SURVEY if context.dry_run or no_start else _SHORT_SURVEY)
@@ -81,7 +87,7 @@ def warn_of_space(manager: Manager, order: Reservation, project: drafts.Project,
             )
 
 
-def plan_wait_for_start(context: Context, base: drafts.RevisionBase) -> Plan[App]:
+def plan_wait_for_start(context: OperationContext, base: drafts.RevisionBase) -> Plan[App]:
     """Plan to wait for an app that has just got its data. Refuse any other: it may have data of its own."""
     is_starting = base.waiting or any(workload.status == "pending" for workload in base.reply.status.workloads)
     if read_awaits_data(base.newest.text) is None or not is_starting:
@@ -98,7 +104,7 @@ def can_take_over(base: drafts.RevisionBase) -> bool:
     return base.runs and not base.waiting and not has_cosigners(base.reply)
 
 
-def await_images(context: Context, app: App) -> App:
+def await_images(context: OperationContext, app: App) -> App:
     """Return a signed app once its node has its images, and has created its stopped containers."""
     try:
         return context.wait(app, only=list_own_gwids(app))
@@ -107,7 +113,7 @@ def await_images(context: Context, app: App) -> App:
         raise
 
 
-def move_in(context: Context, app: App, old: DockerProject) -> App:
+def move_in(context: OperationContext, app: App, old: DockerProject) -> App:
     """Fill the volumes of a signed app, and start it."""
     await_images(context, app)
     base = context.read_base(app.id)
@@ -125,7 +131,7 @@ def move_in(context: Context, app: App, old: DockerProject) -> App:
     return context.wait(context.sign_unseen(start_with_data(context.manager, base, context.now)))
 
 
-def _fill(context: Context, base: drafts.RevisionBase, source: MountSource, logs: OldWal | None) -> None:
+def _fill(context: OperationContext, base: drafts.RevisionBase, source: MountSource, logs: OldWal | None) -> None:
     (workload_id,) = drafts.find_containers(base, [source.service])
     began = monotonic()
     sent = 0

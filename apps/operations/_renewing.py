@@ -11,12 +11,12 @@ from ...errors import Conflict, InputError, PermissionDenied, printable
 from ...models.replies import ReservationWithStatus, Status
 from ...rules.lifecycle._renewing import FOREVER, PERIOD
 from .._app import App, is_live, read_app
-from .._context import Context
+from .._context import OperationContext
 from .._plans import Plan, attach_steps
 from .._signing import sign_renewals
 
 
-def plan_renew(context: Context, reservation_id: int, until: str, *, off: bool) -> Plan[App]:
+def plan_renew(context: OperationContext, reservation_id: int, until: str, *, off: bool) -> Plan[App]:
     """Plan to agree to renewals or to withdraw that, as the customer or a co-signer."""
     if off and until:
         raise InputError("use --until or --off, but not both")
@@ -68,30 +68,30 @@ def include_renewal(plan: Plan[App], status: Status) -> None:
         plan.needs_confirmation = True
 
 
-def renew_by_default(context: Context, order: drafts.NewOrder) -> drafts.NewOrder:
+def renew_by_default(context: OperationContext, order: drafts.NewOrder) -> drafts.NewOrder:
     """Return an order for which the customer has named no end, with default renewals if a balance can pay for it."""
     return replace(order, remarks=[*order.remarks, *add_default_renewal(context.manager, order.dry_run)])
 
 
-def sign_included_renewal(context: Context, plan: Plan[App], app: App) -> App:
+def sign_included_renewal(context: OperationContext, plan: Plan[App], app: App) -> App:
     """Sign the renewals that a plan has shown, if any, and return the app."""
     if not plan.renews_until:
         return app
     return _sign(context, app.id, plan.renews_until)
 
 
-def get_agreed_end(context: Context, app: App) -> int:
+def get_agreed_end(context: OperationContext, app: App) -> int:
     """Return until when the customer has signed for the renewals of an app, even if it is over; else 0."""
     return max([end for end in list_signed_ends(context, app) if end > context.now], default=0)
 
 
-def list_signed_ends(context: Context, app: App) -> list[int]:
+def list_signed_ends(context: OperationContext, app: App) -> list[int]:
     """Return the end that the customer has signed for renewals, which is 0 for off. Default renewals have none."""
     consents = app.status.renewal.consents
     return [consent.until for consent in consents if consent.tid == context.customer.tid and consent.number]
 
 
-def inherit_renewal(context: Context, successor: App) -> None:
+def inherit_renewal(context: OperationContext, successor: App) -> None:
     """Sign the renewals of a replaced app for its successor, unless its customer has decided about those."""
     if list_signed_ends(context, successor) or not successor.status.replaces:
         return
@@ -99,13 +99,13 @@ def inherit_renewal(context: Context, successor: App) -> None:
         _sign(context, successor.id, until)
 
 
-def withdraw_renewal(context: Context, reservation_id: int) -> None:
+def withdraw_renewal(context: OperationContext, reservation_id: int) -> None:
     """Turn off the renewals of a replaced app. This also takes back one that a later deposit would pay."""
     app = read_app(context.manager, reservation_id)
     if is_live(app) and (app.status.renewal.until or get_agreed_end(context, app)):
         _sign(context, app.id, 0)
 
 
-def _sign(context: Context, reservation_id: int, until: int) -> App:
+def _sign(context: OperationContext, reservation_id: int, until: int) -> App:
     sign_renewals(context.manager, reservation_id, *context.customer, until=until)
     return read_app(context.manager, reservation_id)

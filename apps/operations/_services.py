@@ -12,7 +12,7 @@ from ...drafts.revisions._endings import list_done
 from ...errors import Conflict, Unavailable, WorkloadManagerError
 from ...models.replies import StatusWorkload
 from .._app import App, describe_absent_nodes
-from .._context import Context
+from .._context import OperationContext
 from .._events import Step
 from .._guards import refuse_expired
 from .._planner import DataLossConsent, make_planner
@@ -22,7 +22,7 @@ from ..local._sources import make_sources
 
 
 def plan_stop_or_start(
-    context: Context,
+    context: OperationContext,
     action: Literal["stop", "start"],
     reservation_id: int,
     services: Collection[str],
@@ -33,7 +33,7 @@ def plan_stop_or_start(
     workload_ids = planner.find_services(action, services)
     plan = planner.plan_action(action, workload_ids, services, share)
 
-    def carry_out(context: Context) -> App:
+    def carry_out(context: OperationContext) -> App:
         if action == "start":  # another copy of the app may have started since the plan was made
             drafts.check_sole_writer(context.manager, planner.base)
         return await_services(context, plan.change, workload_ids)
@@ -41,7 +41,7 @@ def plan_stop_or_start(
     return attach_steps(plan, context, carry_out)
 
 
-def await_services(context: Context, change: drafts.Change, workload_ids: Collection[int]) -> App:
+def await_services(context: OperationContext, change: drafts.Change, workload_ids: Collection[int]) -> App:
     """Sign a revision that stops or starts some services, and wait for them."""
     app = context.sign_planned(change)
     gwids = {rules.format_gwid(app.id, workload_id) for workload_id in workload_ids}
@@ -50,7 +50,7 @@ def await_services(context: Context, change: drafts.Change, workload_ids: Collec
     return context.wait(app, only=gwids)
 
 
-def _refuse_absent_nodes(context: Context, app: App, gwids: Collection[str]) -> None:
+def _refuse_absent_nodes(context: OperationContext, app: App, gwids: Collection[str]) -> None:
     """Raise if a node of some containers is lost or offline: nobody knows whether they run."""
     node_ids = {workload.node_id for workload in app.status.workloads if workload.workload_id in gwids}
     workloads = [workload for workload in app.status.workloads if workload.node_id in node_ids]
@@ -59,14 +59,14 @@ def _refuse_absent_nodes(context: Context, app: App, gwids: Collection[str]) -> 
         raise Unavailable(message, next_step=AppLabel.of(app).status_command)
 
 
-def plan_rollback(context: Context, reservation_id: int, to: int, consent: DataLossConsent) -> Plan[App]:
+def plan_rollback(context: OperationContext, reservation_id: int, to: int, consent: DataLossConsent) -> Plan[App]:
     """Plan to run the containers of an earlier revision again."""
     planner = make_planner(context, context.read_base(reservation_id), consent)
     plan = planner.plan_rollback(to, make_sources(Path(), context.variables))
     return attach_steps(plan, context, lambda context: context.wait(context.sign_planned(plan.change)))
 
 
-def restart(context: Context, reservation_id: int, services: Collection[str]) -> list[str]:
+def restart(context: OperationContext, reservation_id: int, services: Collection[str]) -> list[str]:
     """Restart services at their node, each after those that it depends on, and return their global ids."""
     base = context.read_base(reservation_id)
     refuse_expired(base.reply)
@@ -104,7 +104,7 @@ def _sort_by_dependencies(base: drafts.RevisionBase, workload_ids: Collection[in
 
 
 def _select_running(
-    context: Context, base: drafts.RevisionBase, workloads: list[StatusWorkload]
+    context: OperationContext, base: drafts.RevisionBase, workloads: list[StatusWorkload]
 ) -> list[StatusWorkload]:
     """Return the services that are not stopped, and no jobs that are done."""
     label = base.label

@@ -6,12 +6,12 @@ from ...drafts.backups._ways_back import describe_last_snapshot
 from ...drafts.revisions._edits import Edit, Edits, edit
 from ...errors import as_warning
 from .._app import App
-from .._context import Context, refuse_stale_plan
+from .._context import OperationContext, refuse_stale_plan
 from .._errors import WorkloadsFailed
 from .._events import Question
 
 
-def await_update(context: Context, app: App, change: drafts.Change) -> App:
+def await_update(context: OperationContext, app: App, change: drafts.Change) -> App:
     """Return an app once it runs. If its node has refused a change for lack of a snapshot, ask, and sign it again."""
     try:
         return context.wait(app)

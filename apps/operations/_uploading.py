@@ -11,7 +11,7 @@ from ...drafts.building._saved import SavedImage
 from ...errors import Unavailable, WorkloadManagerError, printable
 from ...rules.hosting._uploads import CODE_VOLUME
 from .._app import App, read_app
-from .._context import Context
+from .._context import OperationContext
 from .._errors import NodeUnreachable, SignaturesNeeded
 from .._events import Progress, Step
 from .._tools import ask_node, run_tool
@@ -23,7 +23,9 @@ _CONNECT_INTERVAL = 1  # seconds
 _MIB = 2**20
 
 
-def upload(context: Context, app: App, images: Mapping[str, SavedImage], folders: Sequence[PackedFolder]) -> None:
+def upload(
+    context: OperationContext, app: App, images: Mapping[str, SavedImage], folders: Sequence[PackedFolder]
+) -> None:
     """Send the node of a signed app the layers and the files that it lacks. ``images`` are keyed by service.
 
     Raises:
@@ -53,9 +55,9 @@ def upload(context: Context, app: App, images: Mapping[str, SavedImage], folders
 
 
 def connect_when_ready(
-    context: Context, gwid: str, meanwhile: Callable[[], None] = lambda: None
+    context: OperationContext, gwid: str, meanwhile: Callable[[], None] = lambda: None
 ) -> client.SshConnection:
-    """Do as `Context.connect` does, for an app whose network may be new."""
+    """Do as `OperationContext.connect` does, for an app whose network may be new."""
     deadline = monotonic() + CONNECT_TIMEOUT
     last_deadline = monotonic() + (context.timeout or _BUSY_TIMEOUT)
     while True:
@@ -69,7 +71,7 @@ def connect_when_ready(
         pause(_CONNECT_INTERVAL, context.cancel)
 
 
-def _is_network_pending(context: Context, gwid: str) -> bool:
+def _is_network_pending(context: OperationContext, gwid: str) -> bool:
     """Return whether a node has not even begun to report on the network of a workload's app."""
     app = read_app(context.manager, rules.parse_gwid(gwid).reservation_id)
     gwids = {rules.format_gwid(app.id, network.workload_id) for network in app.reservation.data_reservation.networks}
@@ -78,7 +80,7 @@ def _is_network_pending(context: Context, gwid: str) -> bool:
 
 
 def _upload_image(
-    context: Context, connection: client.SshConnection, service: str, image: SavedImage, revision: int
+    context: OperationContext, connection: client.SshConnection, service: str, image: SavedImage, revision: int
 ) -> None:
     began = monotonic()
     sizes = image.manifest.sizes
@@ -96,7 +98,9 @@ def _upload_image(
     context.on_event(Step(f"{service} is uploaded, after {monotonic() - began:.0f} s."))
 
 
-def _upload_folder(context: Context, connection: client.SshConnection, folder: PackedFolder, revision: int) -> None:
+def _upload_folder(
+    context: OperationContext, connection: client.SshConnection, folder: PackedFolder, revision: int
+) -> None:
     began = monotonic()
     label = printable(folder.upload.written)
     answer = run_tool(
@@ -114,7 +118,7 @@ def _upload_folder(context: Context, connection: client.SshConnection, folder: P
 
 
 def _send(
-    context: Context,
+    context: OperationContext,
     connection: client.SshConnection,
     label: str,
     request: ssh_protocol.Request,

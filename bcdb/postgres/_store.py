@@ -42,7 +42,7 @@ def open_postgres(url: str, waiting: int) -> PostgresStore:
 
 
 class _Discarded(Exception):
-    """Rolls a draft back."""
+    """Raised to roll back the database transaction of a dry run."""
 
 
 class PostgresStore(Store):

@@ -99,14 +99,14 @@ def entries_of(view: View) -> Iterator[KeyedEntry]:
         yield (6, key), DocumentEntry(collection, own, document.body, document.unique, document.indexed)
 
 
-class _End(msgspec.Struct, array_like=True, frozen=True, tag="end"):
+class _ArchiveTrailer(msgspec.Struct, array_like=True, frozen=True, tag="end"):
     """The last object: how many entries of each kind there were, and the SHA-256 of all bytes before it."""
 
     counts: dict[str, int]
     digest: bytes
 
 
-_Any = ReservationEntry | HistoryEntry | PendingEntry | SignatureEntry | CounterEntry | DocumentEntry | _End
+_Any = ReservationEntry | HistoryEntry | PendingEntry | SignatureEntry | CounterEntry | DocumentEntry | _ArchiveTrailer
 
 
 def write_archive(
@@ -126,7 +126,7 @@ def write_archive(
         for _, entry in counted(entries, progress, total):
             write(entry)
             counts[str(entry.__struct_config__.tag)] += 1
-        write(_End(dict(counts), digest.digest()))
+        write(_ArchiveTrailer(dict(counts), digest.digest()))
         stream.flush()
     except OSError as error:
         raise Unavailable(f"the archive cannot be written: {error.strerror or error}") from error
@@ -161,13 +161,13 @@ def _entries(stream: BinaryIO, counts: Counter[str]) -> Iterator[ArchiveEntry]:
         raise InputError(f"the archive has {theirs}; this version reads {ours}")
     for unpacked, digest in objects:
         try:
-            entry: ArchiveEntry | _End = msgspec.convert(unpacked, _Any, builtin_types=(bytes,))
+            entry: ArchiveEntry | _ArchiveTrailer = msgspec.convert(unpacked, _Any, builtin_types=(bytes,))
         except msgspec.ValidationError as error:
             raise InputError(f"the archive has an invalid entry: {error}") from error
-        if not isinstance(entry, _End):
+        if not isinstance(entry, _ArchiveTrailer):
             counts[str(entry.__struct_config__.tag)] += 1
             yield entry
-        elif entry != _End(dict(counts), digest):
+        elif entry != _ArchiveTrailer(dict(counts), digest):
             raise InputError("the archive was changed after it was written: its end does not match its entries")
         elif next(objects, None) is not None:
             raise InputError("the archive continues after its end")

@@ -98,7 +98,7 @@ class SignatureUse(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Filter(msgspec.Struct, frozen=True):
-    """Selects reservations. Fields with their default do not filter."""
+    """Selects reservations in the store. Fields with their default do not filter."""
 
     node_id: str = ""  # keeps those with a workload on this node
     states: tuple[int, ...] = ()  # keeps those in one of these states (numbers of the next action)

@@ -124,7 +124,7 @@ class Batch:
 
 
 class Committer(ABC):
-    """Runs changes in transactions."""
+    """Runs the waiting changes of a store in transactions, and commits them."""
 
     location: str  # the path or URL of the store, for messages
 
@@ -142,7 +142,10 @@ class Committer(ABC):
 
 
 class Writer:
-    """Takes changes from any thread, and runs them in their order. All waiting changes share a commit."""
+    """The one writer of a store.
+
+    Takes changes from any thread, and runs them in their order. All waiting changes share a commit.
+    """
 
     def __init__(self, committer: Committer, max_waiting: int = WAITING) -> None:
         self.process = os.getpid()

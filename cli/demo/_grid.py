@@ -24,7 +24,7 @@ from ...server import Gedis, Http, new_secret
 from ...signing import Key, sign_result
 from ...threebot._launcher import start
 from .._lazy import apps
-from .._simulation import Simulation, offer_everything
+from .._simulation import SimulatedNodes, offer_everything
 
 if TYPE_CHECKING:
     from ...client import Workload
@@ -78,7 +78,7 @@ class DemoGrid:
 
     def __init__(self, address: str) -> None:
         self._numbers = count(1)
-        self._simulation = Simulation()
+        self._simulation = SimulatedNodes()
         self._data = tomllib.loads(Path(__file__).with_name("demo.toml").read_text("utf-8"))
         self._orders = [DemoOrder(**order) for order in self._data["orders"]]
         self._ago = 30.0 * 24 * _HOUR

@@ -63,7 +63,7 @@ class WorkloadPhase(Enum):
 
 @dataclass(slots=True)
 class Round:
-    """What a node agent did in one round."""
+    """What a node agent has done in one round of polling, deploying and reporting."""
 
     deployed: list[str] = field(default_factory=list)  # the global ids of the workloads that were deployed
     failed: list[str] = field(default_factory=list)  # those that could not be deployed

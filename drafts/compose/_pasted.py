@@ -26,7 +26,7 @@ _FORM_ADVICE = VariableAdvice("type it into its field", "is empty", "; to run it
 
 
 class Variable(NamedTuple):
-    """A variable that a file reads."""
+    """A variable that a pasted Compose file reads, as in ``${PASSWORD}``."""
 
     name: str
     line: int  # of its first use

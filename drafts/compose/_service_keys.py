@@ -1,4 +1,4 @@
-"""The keys of a service that need no other service and no file. Each is read by its method of `_Settings`."""
+"""The keys of a service that need no other service and no file. Each is read by its method of `_ServiceKeyReader`."""
 
 import re
 from collections.abc import Callable, Mapping
@@ -34,8 +34,8 @@ MAX_MEMORY = 2**24  # MiB
 
 
 def read_settings(reader: ComposeReader, service: Service) -> None:
-    """Check the keys of a service against the table, and read those that `_Settings` has a method for."""
-    own = _Settings(reader, service)
+    """Check the keys of a service against the table, and read those that `_ServiceKeyReader` has a method for."""
+    own = _ServiceKeyReader(reader, service)
     for key, part in reader.table(service.part, keys.SERVICE).items():
         if key in _READERS:
             with reader.at(part):
@@ -49,7 +49,7 @@ def tcp_ports(reader: ComposeReader, service: Service) -> tuple[int, ...]:
 
 def list_exposed_ports(reader: ComposeReader, service: Service) -> tuple[int, ...]:
     """Return the TCP ports of ``expose``."""
-    return tcp_ports_in(_Settings(reader, service).listed(service.part.get("expose")))
+    return tcp_ports_in(_ServiceKeyReader(reader, service).listed(service.part.get("expose")))
 
 
 def read_extra_hosts(reader: ComposeReader, part: SourceValue) -> dict[str, list[str]]:
@@ -115,7 +115,7 @@ def _split_command(text: str) -> list[str]:
     return argv
 
 
-class _Settings:
+class _ServiceKeyReader:
     """Reads the keys of one service, each by the method of its name."""
 
     def __init__(self, reader: ComposeReader, service: Service) -> None:
@@ -327,6 +327,6 @@ def _test(argv: list[str]) -> list[str]:
     return argv
 
 
-_READERS: Mapping[str, Callable[[_Settings, SourceValue], None]] = {
-    key: getattr(_Settings, key) for key in keys.SERVICE.taken if hasattr(_Settings, key)
+_READERS: Mapping[str, Callable[[_ServiceKeyReader, SourceValue], None]] = {
+    key: getattr(_ServiceKeyReader, key) for key in keys.SERVICE.taken if hasattr(_ServiceKeyReader, key)
 }

@@ -64,7 +64,7 @@ def files_in(folder: Path) -> ReadFile:
 
 @dataclass
 class WrittenOptions:
-    """The options of a workload, as fields of `WorkloadOptions`."""
+    """The options of one workload as a dictionary, as an order file or a Compose file gives them."""
 
     public: dict[str, Any] = field(default_factory=dict)
     secret: dict[str, Any] = field(default_factory=dict)  # what is sealed to its node

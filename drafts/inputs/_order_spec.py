@@ -47,7 +47,7 @@ def read_order_spec(file: OrderFile, variables: Mapping[str, str], read_file: Re
 
 @dataclass
 class _Reader:
-    """Reads the workloads of a file, and collects their errors and what they use."""
+    """Reads the workloads of an order file, and collects their errors, and the variables and files that they use."""
 
     file: OrderFile
     variables: Mapping[str, str]

@@ -12,7 +12,7 @@ from ._requirements import Requirements
 
 @dataclass(frozen=True, kw_only=True)
 class Sources:
-    """The inputs that a file can use besides its own content. By default there are none."""
+    """The variables and local files that an order file can read. By default there are none."""
 
     variables: Mapping[str, str] = field(default_factory=dict)  # for ``${NAME}``
     read_file: ReadFile = no_files

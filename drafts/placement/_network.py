@@ -40,7 +40,7 @@ LOCAL_NAMES = (".local", ".lan", ".home", ".internal", ".arpa")
 
 
 class Network(NamedTuple):
-    """A new network."""
+    """The WireGuard network that is planned for a new reservation."""
 
     fields: dict[str, Any]  # the fields of its model, without its workload id
     addresses: dict[str, Iterator[str]]  # by node id, the addresses for its workloads: all but the first

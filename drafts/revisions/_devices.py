@@ -20,7 +20,7 @@ from ..inputs._types import DeviceFields, Fields
 
 
 class Device(NamedTuple):
-    """A device in a network."""
+    """A customer's computer or phone that is a WireGuard peer of an app's network."""
 
     public_key: str
     address: str

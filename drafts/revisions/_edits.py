@@ -38,7 +38,7 @@ _FIXED_NETWORK = "the network of this app, which cannot get another machine"
 
 @dataclass(kw_only=True)
 class Edit:
-    """The changes to a container. None keeps the current value."""
+    """What a revision changes about one container. None keeps the current value."""
 
     image: str | None = None  # its full address
     millicores: int | None = None

@@ -32,7 +32,7 @@ type _Volume = WrittenVolume | VolumeFields
 
 
 class _Traits(NamedTuple):
-    """What a container or a volume is recognised by."""
+    """What a container or a volume is recognised by when a file is compared with what runs."""
 
     names: list[str]  # in lower case: its name, and others that it may have had
     workload_id: int | None

@@ -23,7 +23,9 @@ KEPT_FOR = 30 * 86400
 """The seconds for which a name stays with its customer after it last ran, as links to it live on."""
 
 
-class _Holder(NamedTuple):
+class _NameHolder(NamedTuple):
+    """The reservation that holds a public name."""
+
     customer_tid: int
     reservation_id: int  # 0 once it no longer publishes the name
     until: int = 0  # then, until when the name is kept
@@ -32,7 +34,7 @@ class _Holder(NamedTuple):
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(list[_Holder]).decode
+_decode = msgspec.msgpack.Decoder(list[_NameHolder]).decode
 
 
 def check_names(
@@ -76,7 +78,7 @@ def update_names(transaction: Transaction, before: ReservationState | None, afte
         stored = _read(transaction, NAMES, _key(name))
         holders = [holder for holder in stored if holder.reservation_id or holder.until > now]
         if (name, node_id) in new:
-            holders.append(_Holder(reservation.customer_tid, reservation.id, 0, node_id, after.owner_of(node_id)))
+            holders.append(_NameHolder(reservation.customer_tid, reservation.id, 0, node_id, after.owner_of(node_id)))
         else:
             until = now + KEPT_FOR if before and _has_run(before, after, name) else 0
             holders = _release(holders, reservation.id, node_id, until)
@@ -100,7 +102,7 @@ def migrate_names(transaction: Transaction, case: ReservationState) -> None:
             transaction.delete_document(NAMES_BY_GATEWAY, _key_by_gateway(site))
 
 
-def _release(holders: list[_Holder], reservation_id: int, node_id: str, until: int) -> list[_Holder]:
+def _release(holders: list[_NameHolder], reservation_id: int, node_id: str, until: int) -> list[_NameHolder]:
     """Return the holders after a reservation gave up the name. With ``until``, its customer keeps her place."""
     left = []
     for holder in holders:
@@ -128,7 +130,7 @@ def _list_held(case: ReservationState | None) -> set[tuple[str, str]]:
     return {(site.name, site.node_id) for site in case.terms.sites}
 
 
-def _holds(reader: Reader, holder: _Holder, now: int) -> bool:
+def _holds(reader: Reader, holder: _NameHolder, now: int) -> bool:
     if not holder.reservation_id:
         return holder.until > now
     record = reader.get(holder.reservation_id)
@@ -136,7 +138,7 @@ def _holds(reader: Reader, holder: _Holder, now: int) -> bool:
     return record is not None and not (is_unpaid and record.deadline <= now)  # the deadline may not be applied yet
 
 
-def _read(reader: Reader, collection: str, key: str) -> list[_Holder]:
+def _read(reader: Reader, collection: str, key: str) -> list[_NameHolder]:
     stored = reader.document(collection, key)
     return _decode(stored) if stored else []
 

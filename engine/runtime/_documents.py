@@ -120,14 +120,14 @@ class _State(msgspec.Struct):
     data_json: str = ""
 
 
-class _Part(msgspec.Struct):
-    """The fields for `signed_text` and `all_run`. Decoding everything takes ten times as long."""
+class _PartialBody(msgspec.Struct):
+    """A few fields of a stored reservation, for `signed_text` and `all_run`. Decoding all of it is slow."""
 
     json: str
     results: list[_State]
 
 
-_decode_part = msgspec.msgpack.Decoder(_Part).decode
+_decode_part = msgspec.msgpack.Decoder(_PartialBody).decode
 
 
 class ReservationCodec:

@@ -19,14 +19,14 @@ type StoredEntries = Mapping[str, Mapping[Key, bytes]]
 
 
 class Phonebook(Protocol):
-    """Threebots by their ids."""
+    """What a host's own register of users has to offer: each by its threebot id."""
 
     def get(self, tid: int, /) -> User:
         """Return the user with a threebot id; raise `NotFound` if nobody has it."""
 
 
 class Directory(Protocol):
-    """Nodes and farms by their ids."""
+    """What a host's own register of nodes and farms has to offer: each by its id."""
 
     def get_node(self, node_id: str, /) -> Node:
         """Return the node with an id; raise `NotFound` if there is none."""

@@ -42,7 +42,7 @@ _KEY = re.compile(r"[0-9a-f]{64}")
 
 
 class Adoption(msgspec.Struct, frozen=True):
-    """A forgotten reservation whose latest text is verified."""
+    """A reservation that a restored store lacks, and gets back from its nodes. Its latest text is verified."""
 
     context: Context
     reports: Mapping[str, ForgottenReservation]  # by node id

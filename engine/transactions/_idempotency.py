@@ -22,8 +22,8 @@ _MAX_FORGOTTEN = 100
 MAX_KEY_LENGTH = 64
 
 
-class _Use(msgspec.Struct, frozen=True, array_like=True):
-    """The use of a key: the reservation, a digest of its data, and the day."""
+class _KeyUse(msgspec.Struct, frozen=True, array_like=True):
+    """The use of an idempotency key: the reservation, a digest of its data, and the day."""
 
     reservation_id: int
     digest: bytes
@@ -57,7 +57,7 @@ class IdempotencyLookup:
         if not self._key:
             return None
         found = reader.document(_KEYS, self._stored_key) or self._find_shared(reader)
-        used = found and msgspec.msgpack.decode(found, type=_Use)
+        used = found and msgspec.msgpack.decode(found, type=_KeyUse)
         if not used or used.day < self._today - _KEPT_DAYS:
             return None
         if used.digest != self._digest:
@@ -67,14 +67,14 @@ class IdempotencyLookup:
     def _find_shared(self, reader: Reader) -> bytes | None:
         """Look for the key as earlier versions stored it, when all customers shared one namespace."""
         found = reader.document(_KEYS, self._key)
-        earlier = found and reader.get(msgspec.msgpack.decode(found, type=_Use).reservation_id)
+        earlier = found and reader.get(msgspec.msgpack.decode(found, type=_KeyUse).reservation_id)
         return found if earlier and earlier.customer_tid == self._customer_tid else None
 
     def store(self, transaction: Transaction, reservation_id: int) -> None:
         """Store the use of the key, and delete some old keys."""
         if self._key:
             _forget(transaction, self._today - _KEPT_DAYS - 1)
-            use = msgspec.msgpack.encode(_Use(reservation_id, self._digest, self._today))
+            use = msgspec.msgpack.encode(_KeyUse(reservation_id, self._digest, self._today))
             transaction.put_document(_KEYS, self._stored_key, use, indexed={"day": self._today})
 
 

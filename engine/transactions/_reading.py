@@ -25,7 +25,7 @@ def check_numbers(**arguments: int) -> None:
 
 
 class Page:
-    """The space left in one reply. The first entry always fits, whatever its size.
+    """The space left in one page of a list's reply. The first entry always fits, whatever its size.
 
     It holds ``limit`` entries, or ``size`` stored bytes; 0 means no limit.
     """

@@ -32,7 +32,7 @@ class RegistrationRequest(NamedTuple):
 
 
 class Registration(msgspec.Struct, kw_only=True):
-    """An order, and what its actor has found out about it."""
+    """A new reservation that is being registered, with what its checks have found."""
 
     context: Context
     order: RegistrationRequest

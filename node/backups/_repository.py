@@ -21,7 +21,9 @@ _DAYS_PER_WEEK = 7
 _CHECKED_PARTS = 20
 
 
-class _Identified(msgspec.Struct):
+class _RepositoryConfig(msgspec.Struct):
+    """The id of a restic repository, as ``restic cat config`` prints it."""
+
     id: Id
 
 
@@ -37,7 +39,7 @@ def open_repository(app: NodeApp, restic: Restic) -> None:
         if known:
             raise RuntimeError("the repository is gone; bring it back, or name another one") from error
         output = restic.ask("init", "--json")
-    found = read_message(output.replace(b"\n", b""), _Identified).id
+    found = read_message(output.replace(b"\n", b""), _RepositoryConfig).id
     if found != known:
         app.record_history(url, damage="", repair="", broken={})
         app.record_history(url, config_id=found, snapshots=(), last=0, settled=0, maintained=time.time())
@@ -53,7 +55,7 @@ def ensure_repository(app: NodeApp, restic: Restic) -> None:
 def update_list(app: NodeApp, restic: Restic, watch: Watch) -> None:
     """Take the snapshots off the list that the repository no longer has."""
     output = restic.run("snapshots", "--json", "--no-lock", "--tag", GOOD_TAG, watch=watch)
-    present = {each.id for each in read_message(output, list[_Identified])}
+    present = {each.id for each in read_message(output, list[_RepositoryConfig])}
     listed = app.get_history(restic.access.url).snapshots
     app.record_history(restic.access.url, snapshots=tuple(each for each in listed if each.id in present))
 

@@ -40,11 +40,11 @@ def run_backups(apps: NodeApps, lifecycle: ContainerLifecycle, task: Task) -> No
     backup = task.workload.options.backup
     if app is None or backup is None:
         raise RuntimeError("the node has no signed text of it, which each snapshot needs")
-    _Service(app, BackupContainer(lifecycle, task), backup).run()
+    _BackupLoop(app, BackupContainer(lifecycle, task), backup).run()
 
 
-class _Service:
-    """One version of a backup container."""
+class _BackupLoop:
+    """The work of one version of a backup container: it takes snapshots when they are due, and restores."""
 
     def __init__(self, app: NodeApp, container: BackupContainer, backup: BackupOptions) -> None:
         self._app = app

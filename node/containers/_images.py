@@ -109,7 +109,10 @@ def _read_healthcheck(config: bytes) -> _ImageHealthcheck | None:
 
 
 class Images:
-    """Provides containers with their images. ``workloads`` is the folder with the records that pin them."""
+    """Pulls and pins the images of containers.
+
+    Provides containers with their images. ``workloads`` is the folder with the records that pin them.
+    """
 
     def __init__(
         self,

@@ -20,7 +20,9 @@ from ._file_systems import find_mount_at
 _STOP_TIMEOUT = 60.0  # seconds for the containers of a replaced mirror to be noticed, and to stop
 
 
-class _Keeper(NamedTuple):
+class _MirrorProcess(NamedTuple):
+    """A running process that keeps the bindfs mount of a shared folder."""
+
     first_id: int
     path: Path | None  # of its original on the machine; a keeper of 0.21 does not say
     original: Mount | None  # it has none while it starts
@@ -78,7 +80,7 @@ def _explain_loss(mount: Mount) -> str:
     return "the file system of that was unmounted or mounted again" if keeper.is_replaced(list_mounts()) else ""
 
 
-def _read_keeper(process: Path) -> _Keeper | None:
+def _read_keeper(process: Path) -> _MirrorProcess | None:
     """Return the keeper with some /proc folder; None if that is another process, or none."""
     try:
         argv = os.fsdecode((process / "cmdline").read_bytes()).split("\0")[:-1]
@@ -91,4 +93,4 @@ def _read_keeper(process: Path) -> _Keeper | None:
         raise
     first_id, _, *path = argv[4:]
     original = next((mount for mount in mounts if mount.path.match("/*/entry")), None)
-    return _Keeper(int(first_id), Path(*path) if path else None, original)
+    return _MirrorProcess(int(first_id), Path(*path) if path else None, original)

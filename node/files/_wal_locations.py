@@ -54,7 +54,7 @@ class WalLocation(msgspec.Struct, frozen=True):
 
 
 class WalLease(msgspec.Struct, frozen=True):
-    """The write-ahead logs of one mounted database file, while a container has them. It is stored as JSON."""
+    """Records that a container has the write-ahead log of a mounted SQLite file, so that the node saves it later."""
 
     volume: str  # of the file; for a shared file, its path on the node
     place: WalLocation

@@ -49,7 +49,9 @@ class RequestedRoutes(NamedTuple):
 
 
 class Gateway:
-    """The names on this node. Thread-safe. Without options it serves none, but still records the claims.
+    """Serves the public names of apps on this node, with Caddy.
+
+    The names on this node. Thread-safe. Without options it serves none, but still records the claims.
 
     ``notify`` is called after `generation` has increased.
     """

@@ -18,7 +18,7 @@ _LINE = re.compile(r"(?m)^(tcp|udp) .*?src=(\S+) dst=(\S+) sport=\d+ dport=(\d+)
 
 
 class _Translation(NamedTuple):
-    """What some connections have asked for, and who answers them."""
+    """A translated address of the kernel's connection tracking: what was asked for, and who answers."""
 
     address: str
     port: Port

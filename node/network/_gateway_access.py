@@ -83,7 +83,9 @@ def _list_ranges(subnet: IPv4Network) -> tuple[str, str]:
     return str(subnet), f"100.64.{second}.{third}"
 
 
-class _Written(NamedTuple):
+class _AppliedRules(NamedTuple):
+    """The nftables rules that were last written into a network for its gateways."""
+
     netns: Namespace
     rules: str
     last_published: dict[tuple[str, int], float]  # by `time.monotonic`
@@ -98,7 +100,7 @@ class GatewayFilter:
     def __init__(self, networks: NetworkManager, find_access: Callable[[LocalWorkload], GatewayAccess | None]) -> None:
         self._networks = networks
         self._find_access = find_access
-        self._written: dict[str, _Written] = {}  # by the name of the namespace
+        self._written: dict[str, _AppliedRules] = {}  # by the name of the namespace
         self._lock = threading.Lock()
 
     def sync(self) -> None:
@@ -118,7 +120,7 @@ class GatewayFilter:
             now = time.monotonic()
             before = self._written.get(netns.name)
             if before is None or before.netns is not netns:
-                before = _Written(netns, "", {})
+                before = _AppliedRules(netns, "", {})
             seen = {target: then for target, then in before.last_published.items() if now - then < _LINGER_TIME}
             seen |= dict.fromkeys(access.published, now)
             targets = [f"{address} . {port}" for address, port in sorted(seen)]
@@ -130,7 +132,7 @@ class GatewayFilter:
             if rules != before.rules:
                 with enter_netns(netns.path):
                     run("nft", "-f", "-", stdin=rules)
-            self._written[netns.name] = _Written(netns, rules, seen)
+            self._written[netns.name] = _AppliedRules(netns, rules, seen)
 
     def forget(self, netns_name: str) -> None:
         with self._lock:

@@ -28,7 +28,9 @@ class SharedNetworkMember(msgspec.Struct, frozen=True):
     networks: tuple[str, ...]  # none while it is stopped
 
 
-class _Name(NamedTuple):
+class _MemberName(NamedTuple):
+    """A host name that a container has in a shared network."""
+
     container: str
     network: str
     name: str
@@ -38,7 +40,7 @@ class _MembersFile(msgspec.Struct, frozen=True):
     """The stored members of shared networks."""
 
     members: dict[str, SharedNetworkMember] = {}  # by the name of their container
-    names: list[_Name] = []  # the oldest first
+    names: list[_MemberName] = []  # the oldest first
 
 
 def read_neighbours(container: LocalWorkload) -> dict[str, str]:
@@ -108,16 +110,16 @@ class SharedNetworkMembers:
         names = [each for each in self._content.names if each.container != container.name or each in kept]
         self._save(self._content.members, names)
 
-    def _save(self, members: dict[str, SharedNetworkMember], names: list[_Name]) -> None:
+    def _save(self, members: dict[str, SharedNetworkMember], names: list[_MemberName]) -> None:
         content = _MembersFile({each.container: members[each.container] for each in names}, names)
         if content != self._content:
             replace_private_file(self._folder / _FILE, msgspec.json.encode(content))
             self._content = content
 
 
-def _list_names(container: LocalWorkload) -> list[_Name]:
+def _list_names(container: LocalWorkload) -> list[_MemberName]:
     networks = container.options.shared_networks
-    return [_Name(container.name, network, name.lower()) for network, names in networks.items() for name in names]
+    return [_MemberName(container.name, network, name.lower()) for network, names in networks.items() for name in names]
 
 
 def _load(folder: Path) -> _MembersFile:

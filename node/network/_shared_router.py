@@ -61,7 +61,7 @@ table inet shared {{
 
 
 class _Link(NamedTuple):
-    """What the namespace of an app needs."""
+    """The link that joins the namespace of an app to a shared network."""
 
     rules: str
     own: set[str]  # the addresses of its members

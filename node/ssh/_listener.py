@@ -66,7 +66,7 @@ class SshListener:
     def __init__(self, public_key: bytes, questions: socket.socket, events: socket.socket) -> None:
         self._questions = questions
         self._events = events
-        host_key = _HostKey(public_key, lambda digest: self.ask(messages.Sign(digest))[0].signature)
+        host_key = _HostKey(public_key, lambda digest: self.ask(messages.SignRequest(digest))[0].signature)
         self._options = asyncssh.SSHServerConnectionOptions(server_host_keys=[host_key], **_SETTINGS)
         self._accepting: dict[str, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
@@ -139,7 +139,7 @@ class SshListener:
 
 
 class _Server(asyncssh.SSHServer):
-    """One connection."""
+    """The callbacks of one SSH connection to the node."""
 
     def __init__(self, listener: SshListener, client: socket.socket) -> None:
         self._listener = listener
@@ -159,7 +159,7 @@ class _Server(asyncssh.SSHServer):
         """Accept any key for now, so that nobody can probe for the right one. The agent verifies the signature."""
         if not self._has_looked_up:
             self._has_looked_up = True
-            for descriptor in self._listener.ask(messages.LookUp(username))[1]:
+            for descriptor in self._listener.ask(messages.LookUpRequest(username))[1]:
                 with socket.socket(fileno=descriptor) as line, suppress(TimeoutError):
                     await asyncio.wait_for(channels.read_line(line), _LOOK_UP_TIMEOUT)
         key.verify = partial(self._log_in, username)  # type: ignore[method-assign]
@@ -167,7 +167,9 @@ class _Server(asyncssh.SSHServer):
 
     def _log_in(self, user: str, data: bytes, signature: bytes) -> bool:
         self.log_out()
-        proof = messages.LogIn(user, data[:2000], signature.removeprefix(_SIGNATURE)[:100])  # longer ones are refused
+        proof = messages.LogInRequest(
+            user, data[:2000], signature.removeprefix(_SIGNATURE)[:100]
+        )  # longer ones are refused
         answer, _ = self._listener.ask(proof)
         if answer.kind == "overloaded":
             self._connection.disconnect(asyncssh.DISC_TOO_MANY_CONNECTIONS, answer.message)
@@ -197,7 +199,7 @@ class _Server(asyncssh.SSHServer):
         request = process.subsystem or process.command or ""
         request = request if len(request.encode()) <= ssh_protocol.MAX_REQUEST else "too long"
         terminal = "" if process.term_type is None else process.term_type[:100] or "dumb"
-        answer, descriptors = self._listener.ask(messages.Run(self._login, request, terminal))
+        answer, descriptors = self._listener.ask(messages.RunRequest(self._login, request, terminal))
         if descriptors:
             self._start(channels.serve_tool(process, descriptors, self._congested))
         else:
@@ -209,7 +211,7 @@ class _Server(asyncssh.SSHServer):
     async def _connect(self, host: str, port: int) -> SSHTCPStreamSession[bytes]:
         with ExitStack() as stack:
             answer: messages.AgentReply | None
-            answer, descriptors = self._listener.ask(messages.Connect(self._login, host, port))
+            answer, descriptors = self._listener.ask(messages.ConnectRequest(self._login, host, port))
             if descriptors:
                 answer, descriptors = await channels.read_line(
                     stack.enter_context(socket.socket(fileno=descriptors[0]))

@@ -53,19 +53,19 @@ class SshLogins:
         """Answer at once. The caller closes the descriptors."""
         try:
             match question:
-                case messages.Sign(digest):
+                case messages.SignRequest(digest):
                     return AgentReply(signature=self._sign(digest)), []
-                case messages.LookUp(user):
+                case messages.LookUpRequest(user):
                     return AgentReply(), [self._look_up(user)]
-                case messages.LogIn():
+                case messages.LogInRequest():
                     return AgentReply(self._log_in(question)), []
                 case messages.LogOut(number):
                     self._end(number)
                     return AgentReply(), []
-                case messages.Run(number, request, terminal):
+                case messages.RunRequest(number, request, terminal):
                     make = partial(ToolSession, has_streams=True, terminal=terminal)
                     return AgentReply(), self._start(number, "tools", make, partial(WorkloadTools.run, text=request))
-                case messages.Connect(number, host, port):
+                case messages.ConnectRequest(number, host, port):
                     make = partial(ToolSession, has_streams=False)
                     do = partial(WorkloadTools.connect, host=host, port=port)
                     return AgentReply(), self._start(number, "forwarded connections", make, do)
@@ -106,7 +106,7 @@ class SshLogins:
             own.close()
         return theirs.detach()
 
-    def _log_in(self, proof: messages.LogIn) -> int:
+    def _log_in(self, proof: messages.LogInRequest) -> int:
         """Verify that the customer has signed a request to log in as this workload (RFC 4252, section 7)."""
         owner = self._keys.owner_of(proof.user)
         user = proof.user.encode()

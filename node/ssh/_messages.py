@@ -23,20 +23,20 @@ class _Message(msgspec.Struct, frozen=True, tag=True, forbid_unknown_fields=True
     """A message between the SSH listener and the agent."""
 
 
-class Sign(_Message, frozen=True):
-    """Asks for the node's signature of a key exchange. The listener never has the node's key."""
+class SignRequest(_Message, frozen=True):
+    """The SSH listener asks the agent to sign a key exchange, as it never has the node's key."""
 
     digest: Annotated[bytes, msgspec.Meta(min_length=32, max_length=32)]
 
 
-class LookUp(_Message, frozen=True):
-    """Asks for a lookup of the customer's key rotations. The line closes when it is done."""
+class LookUpRequest(_Message, frozen=True):
+    """The SSH listener asks the agent to look up a customer's key rotations. Its socket closes when that is done."""
 
     user: Gwid
 
 
-class LogIn(_Message, frozen=True):
-    """Passes on a client's signed authentication request. The answer has the number of the login."""
+class LogInRequest(_Message, frozen=True):
+    """The SSH listener passes a client's signed login on to the agent, which answers with its number."""
 
     user: Gwid
     data: Annotated[bytes, msgspec.Meta(max_length=1000)]
@@ -44,28 +44,28 @@ class LogIn(_Message, frozen=True):
 
 
 class LogOut(_Message, frozen=True):
-    """Says that the customer of an SSH login has left."""
+    """The SSH listener tells the agent that a customer has left."""
 
     login: int
 
 
-class Run(_Message, frozen=True):
-    """Asks for a tool. The answer has a line, and a terminal or the pipes for stdin, stdout and stderr."""
+class RunRequest(_Message, frozen=True):
+    """The SSH listener asks the agent to run a customer's request, such as exec. The answer has its streams."""
 
     login: int
     request: str
     terminal: Annotated[str, msgspec.Meta(pattern=r"\A[\w.+-]{0,64}\Z")]
 
 
-class Connect(_Message, frozen=True):
-    """Asks for a TCP connection. The answer has a line, and the outcome there has the socket."""
+class ConnectRequest(_Message, frozen=True):
+    """The SSH listener asks the agent for a TCP connection to a container, for a forwarded port."""
 
     login: int
     host: Annotated[str, msgspec.Meta(max_length=64)]
     port: Annotated[int, msgspec.Meta(ge=1, le=65_535)]
 
 
-Question = Sign | LookUp | LogIn | LogOut | Run | Connect
+Question = SignRequest | LookUpRequest | LogInRequest | LogOut | RunRequest | ConnectRequest
 
 
 class AgentReply(_Message, frozen=True):
@@ -78,13 +78,13 @@ class AgentReply(_Message, frozen=True):
 
 
 class Listen(_Message, frozen=True):
-    """Carries a listening socket, which replaces any other of this name. Without a socket, it closes that one."""
+    """The agent hands the SSH listener a listening socket, or without one closes that of this name."""
 
     name: str
 
 
 class Revoke(_Message, frozen=True):
-    """Says that a login has ended."""
+    """The agent tells the SSH listener that a login has ended."""
 
     login: int
     reason: str

@@ -19,8 +19,11 @@ logger = logging.getLogger(__name__)
 _FILE = "migrations.json"
 
 
-class Migrations(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What has run on the data of a container. It is stored as JSON: do not rename its fields."""
+class MigrationRecord(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Which versions have run on a container's data, and may have migrated it.
+
+    Stored as JSON: do not rename its fields.
+    """
 
     proven: str = ""  # the last program that has become ready
     started: int = 0  # the highest revision that has started it
@@ -34,12 +37,12 @@ def identify_program(workload: LocalWorkload) -> str:
     return short_hash(image.id if image else "", *sorted(versions.items()))
 
 
-def load_migrations(workload: LocalWorkload) -> Migrations:
+def load_migrations(workload: LocalWorkload) -> MigrationRecord:
     """Return the record of a container. A missing or damaged one begins anew."""
     try:
-        return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=Migrations)
+        return msgspec.json.decode((workload.folder / _FILE).read_bytes(), type=MigrationRecord)
     except OSError, ValueError:
-        return Migrations()
+        return MigrationRecord()
 
 
 def may_migrate(workload: LocalWorkload, *, is_on_trial: bool) -> bool:
@@ -65,10 +68,10 @@ def note_success(workload: LocalWorkload) -> None:
     known = load_migrations(workload)
     program = identify_program(workload)
     if program != known.proven:
-        _save(workload, Migrations(program, known.started))
+        _save(workload, MigrationRecord(program, known.started))
 
 
-def _save(workload: LocalWorkload, migrations: Migrations) -> None:
+def _save(workload: LocalWorkload, migrations: MigrationRecord) -> None:
     try:
         replace_private_file(workload.folder / _FILE, msgspec.json.encode(migrations))
     except OSError as error:  # a full disk must not keep a container from running

@@ -30,7 +30,7 @@ _FEATURES_OF_0_17 = _FEATURES_OF_0_9 | {"stop", "mounts", "hostname", "grace", "
 
 
 class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a node accepts. The default, for nodes without an offer, accepts everything."""
+    """Which kinds of workloads and orders a node accepts. The default, for nodes without an offer, is everything."""
 
     kinds: tuple[str, ...] = ()  # the kinds of workloads that it runs; empty without an offer
     images: tuple[str, ...] = ()  # the forms of image addresses that it takes, from `IMAGES`

@@ -76,6 +76,8 @@ class CodeReport(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class _VolumeData(msgspec.Struct):
+    """The ``data_json`` in the result of the volume with an app's uploads."""
+
     report: CodeReport = msgspec.field(name=CODE_REPORT)
 
 

@@ -32,7 +32,7 @@ _PAID = (Purpose.farmer, Purpose.extend_paid, Purpose.change_paid)
 
 
 class Task(msgspec.Struct, frozen=True):
-    """The next action of a person or a node on a reservation."""
+    """A to-do: the next action of a person or a node on a reservation."""
 
     who: str  # the threebot id of a person, or the id of a node
     does: str  # its kind, a key of `TASK_KINDS`

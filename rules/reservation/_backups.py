@@ -67,6 +67,8 @@ class Snapshot(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class _Marked(Protocol):
+    """A mixin that reads from the tags of a snapshot whether it has what a failed update wrote."""
+
     @property
     def failed_update(self) -> int: ...
 

@@ -19,7 +19,7 @@ _REQUESTS = {
 
 
 class Quorum(msgspec.Struct, frozen=True):
-    """How many signed for one purpose, and how many have to."""
+    """How many signers of a reservation have signed for one purpose, and how many have to."""
 
     needed: int  # how many signers are needed
     signed: tuple[int, ...]  # the threebot ids of those who signed, each once, in the order in which they did

@@ -43,11 +43,13 @@ class RunHistory(msgspec.Struct, frozen=True, omit_defaults=True):
         return list(heapq.merge(self.kills, self.exits, key=lambda ended: ended.time))
 
 
-class _Data(msgspec.Struct):
+class _ResultData(msgspec.Struct):
+    """The field with the starts and exits in the ``data_json`` of a container's result."""
+
     runs: RunHistory | None = msgspec.field(default=None, name=RUNS_FIELD)
 
 
-_decode = msgspec.json.Decoder(_Data).decode
+_decode = msgspec.json.Decoder(_ResultData).decode
 
 
 def parse_runs(data_json: str) -> RunHistory | None:

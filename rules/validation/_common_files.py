@@ -21,7 +21,9 @@ _OTHER_DATABASES = (".db3", ".s3db", ".duckdb")
 _MAX_WRITERS = 32  # of one file; the server compares all pairs of them for each status
 
 
-class _Writer(NamedTuple):
+class _FileWriter(NamedTuple):
+    """A service that can write to a mounted database file."""
+
     service: str
     path: str
     source: str  # the id of the file's volume, or its path on the node
@@ -32,8 +34,8 @@ class _Writer(NamedTuple):
 class ConflictingWriters(NamedTuple):
     """Two services that write one file."""
 
-    first: _Writer
-    second: _Writer
+    first: _FileWriter
+    second: _FileWriter
 
     @property
     def is_database(self) -> bool:
@@ -69,7 +71,7 @@ def list_rivals(workloads: Sequence[WorkloadRef]) -> Iterator[ConflictingWriters
     """Yield the services with a file in common that is, or may be, a database. One that waits for a job is no rival."""
     options = {ref.workload_id: ref.options for ref in workloads if ref.options}
     services = [(ref, ref.options) for ref in workloads if ref.is_service and ref.options]
-    by_source = dict[str, list[_Writer]]()
+    by_source = dict[str, list[_FileWriter]]()
     for ref, own in services:
         for writer in _list_writers(ref, own, options):
             by_source.setdefault(writer.source, []).append(writer)
@@ -94,7 +96,9 @@ def refuse_new_rivals(workloads: Sequence[WorkloadRef], running: Sequence[Worklo
             raise error
 
 
-def _list_writers(ref: WorkloadRef, own: WorkloadOptions, options: Mapping[int, WorkloadOptions]) -> Iterator[_Writer]:
+def _list_writers(
+    ref: WorkloadRef, own: WorkloadOptions, options: Mapping[int, WorkloadOptions]
+) -> Iterator[_FileWriter]:
     """Yield the writable files of a service, without those whose extensions are of no database."""
     if not (own.single_files or own.folders):
         return
@@ -109,4 +113,4 @@ def _list_writers(ref: WorkloadRef, own: WorkloadOptions, options: Mapping[int, 
         if is_database or (path in own.single_files and "." not in posixpath.basename(path)):
             home = find_mountpoint(homes, posixpath.dirname(path))
             log = (homes[home], path.removeprefix(home)) if home else ("", own.name)
-            yield _Writer(own.name, path, source, log, is_database)
+            yield _FileWriter(own.name, path, source, log, is_database)

@@ -60,7 +60,7 @@ from .grid._search import find
 from .order._page import order_page
 from .order._secrets import after_login
 from .page._menu import menu_of, plain_menu
-from .page._node_state import NodeKind
+from .page._node_state import NodeCondition
 from .page._site import Dashboard, Download, PageData, PageRequest, Redirect, path_of
 from .page._state import OF_NODE
 
@@ -185,7 +185,7 @@ class _Cached(StaticFiles):
 
 
 class _Pages:
-    """Renders the pages."""
+    """Renders the pages of the dashboard from their templates."""
 
     def __init__(self, site: Dashboard) -> None:
         self._site = site
@@ -317,7 +317,7 @@ def _templates() -> Environment:
     found = Environment(loader=loader, autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
     found.filters.update(number="{:,}".format, time=_time, moment=_moment, span=span, date=date)
     found.filters["urlencode"] = lambda text: quote(str(text), safe="")  # a node id can have a slash
-    found.globals.update(static=f"/static/{_digest()}", RunState=RunState, NodeKind=NodeKind, OF_NODE=OF_NODE)
+    found.globals.update(static=f"/static/{_digest()}", RunState=RunState, NodeCondition=NodeCondition, OF_NODE=OF_NODE)
     return found
 
 

@@ -19,7 +19,7 @@ from ..._command import InFarm, Interval, command
 from ..._entries import KEPT, refuse_nothing
 from ..._lazy import client, drafts
 from ..._session import Session
-from ..._simulation import Simulation, offer_everything, simulated_change
+from ..._simulation import SimulatedNodes, offer_everything, simulated_change
 from . import _node_doctor, _node_join, _node_podman_trust, _node_traffic  # noqa: F401 - they declare commands
 from ._node_output import label_node, node_columns, print_node
 from ._node_run import manager_for_node, say_that_it_polls
@@ -261,7 +261,7 @@ def simulate(
     Meanwhile, you can order workloads on it from another terminal. When you run it again, it is the same node and
     continues.
     """
-    simulation = Simulation()
+    simulation = SimulatedNodes()
 
     def deploy(workload: Workload) -> object:
         if str(workload.type) in (fail or ()):

@@ -23,7 +23,9 @@ TO = "List who has connected to this IP address or CIDR range."
 MAX_SHOWN = 3  # destinations of each app
 
 
-class _Match(NamedTuple):
+class _TrafficMatch(NamedTuple):
+    """An app that has sent to the address that the farmer asks about."""
+
     app: AppTraffic
     destination: TrafficDestination
 
@@ -42,7 +44,7 @@ def traffic(
         apps = read_traffic(folder, to)
     document = {"apps": [asdict(app) for app in apps]} if session.as_json else {}
     if to:
-        matches = [_Match(app, destination) for app in apps for destination in app.destinations]
+        matches = [_TrafficMatch(app, destination) for app in apps for destination in app.destinations]
         empty = f"The node has saved no connection to {printable(to.strip())}. Give the address that was called."
         session.rows(document, matches, columns=_MATCH_COLUMNS, empty=empty)
     else:
@@ -84,7 +86,7 @@ _APP_COLUMNS: Sequence[Column[AppTraffic]] = (
     Column("tunnel", lambda app: format_bytes(app.tunnel_sent + app.tunnel_received), right=True),
     Column("destinations", _list_addresses, folds=True),
 )
-_MATCH_COLUMNS: Sequence[Column[_Match]] = (
+_MATCH_COLUMNS: Sequence[Column[_TrafficMatch]] = (
     Column("app", lambda match: _label_app(match.app)),
     Column("customer", lambda match: _label_customer(match.app)),
     Column("service", lambda match: printable(match.destination.service)),

@@ -75,7 +75,7 @@ case " $RENEWED_DOMAINS " in *" {{host}} "*) exec systemctl try-restart {SERVICE
 """
 
 
-class Installation:
+class ServerInstallation:
     """The server of a grid below a root folder, with what an earlier setup wrote there. Only `write` changes files.
 
     Raises:

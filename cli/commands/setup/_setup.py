@@ -20,7 +20,7 @@ from ..._option_groups import with_option_group
 from ..._session import Session
 from ..._text import Style
 from ..farmer._node_gateway import check_name_price
-from ._server_files import MAIL_PASSWORD, Installation
+from ._server_files import MAIL_PASSWORD, ServerInstallation
 from ._single_host_options import SingleHostOptions
 
 Host = Annotated[str, Argument(metavar="HOST", help="The name of this machine in DNS, as grid.example.")]
@@ -88,7 +88,7 @@ def setup(
     if tls_key and not tls_certificate:
         raise InputError("is for --tls-certificate; give both", path="--tls-key")
 
-    def configure(grid: Installation) -> None:
+    def configure(grid: ServerInstallation) -> None:
         grid.describe(title=title, operator=operator, contact=contact)
         if service:
             question = f"The password of {printable(smtp_user or mail)} at {printable(smtp)}: "
@@ -111,12 +111,12 @@ def setup(
 def _set_up_single_host(
     session: Session,
     host: str,
-    configure: Callable[[Installation], None],
+    configure: Callable[[ServerInstallation], None],
     owner: str,
     node_options: dict[str, Any],
     *,
     yes: bool,
-) -> Installation:
+) -> ServerInstallation:
     from ....directory._checks import name_problems
     from ._single_host import set_up
     from ._single_host_files import SingleHost
@@ -134,16 +134,16 @@ def _set_up_single_host(
     return grid
 
 
-def _prepare_server(session: Session, host: str, root: str, options: Iterable[str]) -> Installation:
+def _prepare_server(session: Session, host: str, root: str, options: Iterable[str]) -> ServerInstallation:
     _refuse_options(session, [name for name in options if name != "open_firewall"], "is only for --single-host")
     if root:
         _refuse_options(session, ("open_firewall", "yes"), "has no use with --root, which changes no firewall")
     else:
         _require_root()
-    return Installation(host, Path(root or "/").expanduser().absolute())
+    return ServerInstallation(host, Path(root or "/").expanduser().absolute())
 
 
-def _start_server(session: Session, grid: Installation, *, open_firewall: bool | None, yes: bool) -> None:
+def _start_server(session: Session, grid: ServerInstallation, *, open_firewall: bool | None, yes: bool) -> None:
     grid.check()
     files = grid.write()
     grid.enable()

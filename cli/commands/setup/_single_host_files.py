@@ -17,7 +17,7 @@ from ..._files import CONFIGURATION, SINGLE_HOST
 from .._systemd import UNITS, authority_variables, format_command, format_environment, quote_value
 from ..farmer._node_options import RATIONS, NodeOptions
 from ..farmer._node_unit import NAME as NODE
-from ._server_files import SERVICE, Installation, read_shipped
+from ._server_files import SERVICE, ServerInstallation, read_shipped
 from ._single_host_options import SingleHostOptions
 
 GATEWAY = "workloadmanager-gateway.service"
@@ -80,7 +80,7 @@ class SingleHostChoices(msgspec.Struct, forbid_unknown_fields=True):
     environment: dict[str, str] = {}  # names a private certificate authority
 
 
-class SingleHost(Installation):
+class SingleHost(ServerInstallation):
     """The files of a whole grid on this machine, with what an earlier setup wrote.
 
     Raises:

@@ -15,6 +15,6 @@ _resolv_conf  the file that ``dns``, ``dns_search`` and ``dns_opt`` make
 _names    what follows from the name of a path
 """
 
-from ._mounts import Mounts
+from ._mounts import MountReader
 
-__all__ = ["Mounts"]
+__all__ = ["MountReader"]

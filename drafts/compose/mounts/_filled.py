@@ -17,7 +17,7 @@ from ._bind import BindMount
 from ._copies import CannotCopy, FileCopier
 from ._names import is_only_read
 from ._uploads import UploadPlanner
-from ._volumes import Volumes
+from ._volumes import VolumeCollector
 
 _LOG_HEAD = 8  # bytes; they are zeros in a journal that SQLite only keeps for later
 
@@ -28,7 +28,9 @@ class FilledVolumes:
     Adds these volumes, with their files. `look_at` comes first, for each mount that is not shared.
     """
 
-    def __init__(self, reader: ComposeReader, volumes: Volumes, copies: FileCopier, uploads: UploadPlanner) -> None:
+    def __init__(
+        self, reader: ComposeReader, volumes: VolumeCollector, copies: FileCopier, uploads: UploadPlanner
+    ) -> None:
         self._reader = reader
         self._volumes = volumes
         self._copies = copies

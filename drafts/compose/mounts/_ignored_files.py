@@ -17,7 +17,7 @@ from .._folder import joined
 from .._git import list_ignored, select_ignored
 from .._reader import ComposeReader
 from ._bind import BindMount
-from ._volumes import Volumes
+from ._volumes import VolumeCollector
 
 _MAX_NAMED = 4
 
@@ -29,7 +29,7 @@ class IgnoredFiles:
     """
 
     def __init__(
-        self, reader: ComposeReader, volumes: Volumes, binds: Sequence[BindMount], skipped: Collection[str]
+        self, reader: ComposeReader, volumes: VolumeCollector, binds: Sequence[BindMount], skipped: Collection[str]
     ) -> None:
         self._reader = reader
         self._folder = reader.folder

@@ -28,7 +28,7 @@ from ._resolv_conf import read_dns
 from ._shares import HostFolderMounts, advise_sharing
 from ._syntax import WINDOWS_PATH, check_modes, read_long, read_short, read_tmpfs_options
 from ._uploads import MountSize, UploadPlanner
-from ._volumes import Volumes
+from ._volumes import VolumeCollector
 
 _DEPENDENCIES = ("node_modules", ".venv", "venv", "vendor", ".next", ".nuxt", "__pycache__")
 """Files for development mount volumes at these folders of the code. After an update, they would have old content."""
@@ -45,14 +45,14 @@ class _Mount(NamedTuple):
     size: int | None = None  # the bytes of a config or a secret
 
 
-class Mounts:
-    """Reads the mounts of all services, which share volumes and the size limit for files. Their aliases come first."""
+class MountReader:
+    """Reads the ``volumes``, ``configs`` and ``secrets`` of all services of a Compose file."""
 
     def __init__(self, reader: ComposeReader, extension: SourceValue, shares: Sequence[str]) -> None:
         self._reader = reader
         self._text = reader.text
         self._copies = FileCopier(reader)
-        self._volumes = Volumes(reader)
+        self._volumes = VolumeCollector(reader)
         self._shares = HostFolderMounts(reader, extension.get("share"), shares)
         self._skipped: dict[str, SourceValue] = {}  # the entries of ``skip_mounts``
         self._sources: set[str] = set()

@@ -19,7 +19,7 @@ from .._reader import ComposeReader
 from ._bind import BindMount
 from ._copies import MAX_FILES, FileCopier, can_be_mounted
 from ._ignored_files import IgnoredFiles
-from ._volumes import Volumes
+from ._volumes import VolumeCollector
 
 _ROOM = 2.2  # for the running files and wholly different ones, and for the file system itself
 _BYTES_PER_INODE = 16 * 1024  # as ext4 has them
@@ -60,7 +60,7 @@ class UploadPlanner:
         self._sources = set[str]()  # as they are written
         self._added = list[BindMount]()
 
-    def choose(self, binds: Sequence[BindMount], volumes: Volumes, sealed: Sequence[MountSize]) -> None:
+    def choose(self, binds: Sequence[BindMount], volumes: VolumeCollector, sealed: Sequence[MountSize]) -> None:
         """Take the largest of some ``binds`` until the rest fits beside what is ``sealed``. Uploaded ones stay so."""
         demands = list(sealed)
         for bind in binds:

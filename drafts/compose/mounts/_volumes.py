@@ -14,8 +14,11 @@ from .._tree import SourceValue
 from ._names import find_place, is_named_inside, is_of_folder, is_respelled, volume_names
 
 
-class Volumes:
-    """Adds the volumes of all services to their project. `keep` comes first, for each mounted folder."""
+class VolumeCollector:
+    """Collects the volumes that the services of a Compose file mount.
+
+    Adds the volumes of all services to their project. `keep` comes first, for each mounted folder.
+    """
 
     def __init__(self, reader: ComposeReader) -> None:
         self._reader = reader

@@ -19,7 +19,7 @@ _Members = Mapping[str, SourceValue]
 
 
 class _Network(NamedTuple):
-    """A network of the file."""
+    """An entry of ``networks`` in a Compose file."""
 
     key: str
     part: SourceValue

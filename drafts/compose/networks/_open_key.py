@@ -20,8 +20,8 @@ _ALL_ADDRESSES = ("", "0.0.0.0", "::", "[::]")  # noqa: S104 - as a file names t
 _MAX_LISTED = 8
 
 
-class _Line(NamedTuple):
-    """A line of ``ports``."""
+class _PortLine(NamedTuple):
+    """An entry of a service's ``ports`` in a Compose file."""
 
     part: SourceValue
     address: str
@@ -94,7 +94,7 @@ def find_mapped_port(reader: ComposeReader, service: Service, public: int) -> in
     return 0
 
 
-def _read_lines(reader: ComposeReader, service: Service) -> Iterator[_Line]:
+def _read_lines(reader: ComposeReader, service: Service) -> Iterator[_PortLine]:
     """Yield the lines of a service. `read_settings` has reported the malformed ones."""
     for part in service.part.get("ports").items() if service.ports else ():
         with reader.aside() as quiet, quiet.at(part):
@@ -103,7 +103,7 @@ def _read_lines(reader: ComposeReader, service: Service) -> Iterator[_Line]:
                 yield line
 
 
-def _read_line(reader: ComposeReader, part: SourceValue) -> _Line:
+def _read_line(reader: ComposeReader, part: SourceValue) -> _PortLine:
     if isinstance(part.content, dict):
         values = [reader.value(part.get(key)) for key in ("host_ip", "published", "target", "protocol")]
         address, public, target, protocol = (value.text.strip() for value in values)
@@ -113,7 +113,7 @@ def _read_line(reader: ComposeReader, part: SourceValue) -> _Line:
         host, _, target = mapping.rpartition(":")
         address, _, public = host.rpartition(":")
     lacks_variable = any(value.unset for value in values)
-    return _Line(part, address, _read_range(public), _read_range(target), protocol.lower() or "tcp", lacks_variable)
+    return _PortLine(part, address, _read_range(public), _read_range(target), protocol.lower() or "tcp", lacks_variable)
 
 
 def _read_range(text: str) -> range:
@@ -137,7 +137,7 @@ def _find_service(reader: ComposeReader, typed: str, left_out: Collection[str]) 
     raise InputError(f'the form is SERVICE[:PORT], and there is no service "{brief(typed, 80)}"{advice}')
 
 
-def _pick_lines(reader: ComposeReader, service: Service, lines: Sequence[_Line], typed: str) -> list[_Line]:
+def _pick_lines(reader: ComposeReader, service: Service, lines: Sequence[_PortLine], typed: str) -> list[_PortLine]:
     """Return the lines with a port of the container, or else of the server. ``typed`` can be empty, or a whole line."""
     reader.spend(service.part, sum(16 + len(line.targets) for line in lines))
     mapping, _, protocol = typed.lower().partition("/")
@@ -156,7 +156,7 @@ def _pick_lines(reader: ComposeReader, service: Service, lines: Sequence[_Line],
     return picked
 
 
-def _open_lines(reader: ComposeReader, service: Service, lines: Sequence[_Line], *, may_keep: bool) -> None:
+def _open_lines(reader: ComposeReader, service: Service, lines: Sequence[_PortLine], *, may_keep: bool) -> None:
     """Open those of some lines that can be opened. It is an error if none can."""
     closed = []
     for line in lines:
@@ -171,7 +171,7 @@ def _open_lines(reader: ComposeReader, service: Service, lines: Sequence[_Line],
         reader.note(line.part, f"stays closed, as it {line.obstacle}")
 
 
-def _keep_open(reader: ComposeReader, service: Service, lines: Sequence[_Line]) -> None:
+def _keep_open(reader: ComposeReader, service: Service, lines: Sequence[_PortLine]) -> None:
     """Open the lines that are open now, also if one of their two sides has changed."""
     deployed = reader.deployed.ports.get(service.name, {})
     if not deployed:
@@ -192,7 +192,7 @@ def _name_targets(ports: Mapping[str, int]) -> set[str]:
     return {f"{target}/{split_port(public)[1]}" for public, target in ports.items()}
 
 
-def _find_kept_ports(reader: ComposeReader, service: Service, line: _Line) -> dict[str, int]:
+def _find_kept_ports(reader: ComposeReader, service: Service, line: _PortLine) -> dict[str, int]:
     """Return the open ports of a line whose variable this computer lacks. Its default must not move them."""
     if not line.lacks_variable or line.address not in _ALL_ADDRESSES:
         return {}
@@ -205,7 +205,7 @@ def _find_kept_ports(reader: ComposeReader, service: Service, line: _Line) -> di
     return kept
 
 
-def _add_ports(reader: ComposeReader, service: Service, line: _Line, ports: Mapping[str, int]) -> None:
+def _add_ports(reader: ComposeReader, service: Service, line: _PortLine, ports: Mapping[str, int]) -> None:
     reader.spend(line.part, len(reader.project.services))
     for other in reader.project.services.values():
         for public in sorted(other.open_ports.keys() & ports.keys()):
@@ -214,7 +214,7 @@ def _add_ports(reader: ComposeReader, service: Service, line: _Line, ports: Mapp
     service.settings.setdefault("ports", {}).update(ports)
 
 
-def _note_closed_ports(reader: ComposeReader, service: Service, lines: Sequence[_Line]) -> None:
+def _note_closed_ports(reader: ComposeReader, service: Service, lines: Sequence[_PortLine]) -> None:
     """Name the flag for the ports that stay closed. Those that are not HTTP get a note also beside a website."""
     opened = _name_targets(service.open_ports)
     wanted = [port for port in service.ports if port not in opened and _needs_public_port(port)]
@@ -232,7 +232,7 @@ def _note_closed_ports(reader: ComposeReader, service: Service, lines: Sequence[
         ]
 
 
-def _advise_opening(service: Service, closed: Sequence[_Line]) -> str:
+def _advise_opening(service: Service, closed: Sequence[_PortLine]) -> str:
     lines = [line for line in closed if _needs_public_port(f"{line.targets[0]}/{line.protocol}")]
     ports = list(dict.fromkeys(f"{service.name}:{line.targets[0]}" for line in lines))
     if not ports:

@@ -19,7 +19,10 @@ STAGED = f"{RECORD_FOLDER}/new-"
 
 @dataclass(frozen=True, slots=True)
 class Stager:
-    """Stages the files of one merge. New ones get ``_owner``. The customer has changed the modes of ``_remoded``."""
+    """Writes the new files of one merge beside their places, before they are renamed.
+
+    Stages the files of one merge. New ones get ``_owner``. The customer has changed the modes of ``_remoded``.
+    """
 
     _tree: Tree
     _files: SentFiles

@@ -15,7 +15,9 @@ _NOT_SETTINGS = ("workload_id", "flist", "network_connection", "attempt", "pull"
 """The fields and options of a container that a rollback does not copy as they were."""
 
 
-class _Service(NamedTuple):
+class _ServiceVersion(NamedTuple):
+    """The image and the settings that a service has in one revision."""
+
     settings: list[tuple[str, object]]
     image: str
     digest: str  # of the image that it ran; empty if that is not known
@@ -28,8 +30,8 @@ def find_rollbacks(manager: Manager, reservation_id: int, revisions: Sequence[Re
     if not (candidates and revisions[2:]):
         return {}
     rollbacks = {}
-    good = dict[int, Mapping[str, _Service]]()
-    before = dict[str, _Service]()
+    good = dict[int, Mapping[str, _ServiceVersion]]()
+    before = dict[str, _ServiceVersion]()
     for revision in (revisions[0], *latest):
         services = _read_services(manager, reservation_id, revision)
         targets = [number for number, earlier in good.items() if _are_same(services, earlier)]
@@ -42,22 +44,24 @@ def find_rollbacks(manager: Manager, reservation_id: int, revisions: Sequence[Re
     return rollbacks
 
 
-def _read_services(manager: Manager, reservation_id: int, revision: Revision) -> dict[str, _Service]:
+def _read_services(manager: Manager, reservation_id: int, revision: Revision) -> dict[str, _ServiceVersion]:
     """Return the services of a revision by name, as one that comes back has a new id."""
     (signed,) = manager.reservation_revisions(reservation_id=reservation_id, number=revision.number).revisions
     digests = dict(image.split("=", 1) for image in revision.images if revision.outcome == "ok")
     services = {}
     for number, (fields, options) in drafts.Version.read(manager, signed.json).services.items():
         settings = [(name, value) for name, value in (*fields.items(), *options.items()) if name not in _NOT_SETTINGS]
-        services[options.get("name") or str(number)] = _Service(settings, fields["flist"], digests.get(str(number), ""))
+        services[options.get("name") or str(number)] = _ServiceVersion(
+            settings, fields["flist"], digests.get(str(number), "")
+        )
     return services
 
 
-def _are_same(later: Mapping[str, _Service], earlier: Mapping[str, _Service]) -> bool:
+def _are_same(later: Mapping[str, _ServiceVersion], earlier: Mapping[str, _ServiceVersion]) -> bool:
     return later.keys() == earlier.keys() and all(_is_same(later[name], earlier[name]) for name in later)
 
 
-def _is_same(later: _Service, earlier: _Service) -> bool:
+def _is_same(later: _ServiceVersion, earlier: _ServiceVersion) -> bool:
     """Return whether two versions of a service are alike. A tag can move, so a rollback names the digest."""
     if later.settings != earlier.settings:
         return False

@@ -10,21 +10,21 @@ from ....models.documents import NodeEntry
 from ....rules import AVAILABLE
 from ..page._farm_access import ask_to_manage
 from ..page._labels import natural_key
-from ..page._node_state import NodeKind, liveness_of, node_state
+from ..page._node_state import NodeCondition, liveness_of, node_state
 from ..page._pools import list_pool_meters, percent_of
 from ..page._site import PageData, PageRequest, Redirect, node_path
 
 _PAUSES = {
-    NodeKind.PAUSED: "no new orders",
-    NodeKind.RETIRING: "no new orders",
-    NodeKind.RETIRED: "its apps are suspended, and run again if you resume it",
+    NodeCondition.PAUSED: "no new orders",
+    NodeCondition.RETIRING: "no new orders",
+    NodeCondition.RETIRED: "its apps are suspended, and run again if you resume it",
 }
 _GIB = 1024  # in MiB
 
 
 def urgency(page: PageRequest, node: NodeCapacity) -> int:
     """Return a sort key that puts unapproved and offline nodes first. Pausing a node does not move it."""
-    return min(node_state(page, node).kind, NodeKind.RETIRED)
+    return min(node_state(page, node).kind, NodeCondition.RETIRED)
 
 
 def sort_by_name(page: PageRequest, nodes: Sequence[NodeCapacity]) -> list[NodeCapacity]:

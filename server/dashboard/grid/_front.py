@@ -45,6 +45,8 @@ class FarmAdvert(NamedTuple):
 
 
 class _Gateway(NamedTuple):
+    """A gateway that the front page can suggest, with its rank."""
+
     node: NodeCapacity
     farmer_tid: int
     rank: GatewayRank  # for the nodes of its own farmer

@@ -12,7 +12,7 @@ from ....rules.status._node_warnings import list_warnings
 from ....rules.status._pools import label_app
 from ..farm._machines import sort_by_name
 from ..page._farm_access import manages
-from ..page._node_state import NodeKind, liveness_of, node_state
+from ..page._node_state import NodeCondition, liveness_of, node_state
 from ..page._pools import format_used, list_pool_meters, percent_of
 from ..page._site import PageData, PageRequest, node_path
 from ._reservation_list import list_rows
@@ -23,7 +23,7 @@ _MAX_DRAWN = 500
 _SMALL_FROM = 200
 """Farms with more nodes have small squares."""
 _MAX_NAMED = 5
-_LEAVING = (NodeKind.RETIRING, NodeKind.RETIRED)
+_LEAVING = (NodeCondition.RETIRING, NodeCondition.RETIRED)
 _RESOURCES = (("cpu", "CPU", "cores"), ("memory", "Memory", "MiB"), ("ssd", "SSD", "GiB"), ("hdd", "Disk", "GiB"))
 
 
@@ -59,7 +59,7 @@ def _farm(page: PageRequest, nodes: Sequence[NodeCapacity], limit: int) -> PageD
     states = {each.node_id: node_state(page, each) for each in nodes}
     leaving = [(node_id, state) for node_id, state in states.items() if state.kind in _LEAVING]
     offline = [each for each in nodes if liveness_by_id[each.node_id] == "offline"]
-    offline = [each for each in offline if states[each.node_id].kind is not NodeKind.RETIRED]
+    offline = [each for each in offline if states[each.node_id].kind is not NodeCondition.RETIRED]
     waiting = [each for each in nodes if each.availability.waits and each not in offline]
     named = waiting[:_MAX_NAMED]
     notes = [(each.node_id, f"{page.node(each.node_id)} waits until {farmer} approves it") for each in named]

@@ -8,8 +8,8 @@ from ....directory import NodeCapacity
 from ._site import PageRequest
 
 
-class NodeKind(IntEnum):
-    """The states of a node, the most urgent first."""
+class NodeCondition(IntEnum):
+    """The conditions in which the dashboard shows a node, such as offline, the most urgent first."""
 
     UNAPPROVED = auto()
     OFFLINE = auto()
@@ -22,7 +22,7 @@ class NodeKind(IntEnum):
 class NodeState(NamedTuple):
     """The state of a node. The macro in ``state.html`` renders it."""
 
-    kind: NodeKind
+    kind: NodeCondition
     word: str
     mark: str
 
@@ -39,13 +39,17 @@ def node_state(page: PageRequest, node: NodeCapacity) -> NodeState:
     """Return the state of a node."""
     offer = node.availability
     if offer.waits:
-        return NodeState(NodeKind.UNAPPROVED, "Waiting for approval", "wait")
+        return NodeState(NodeCondition.UNAPPROVED, "Waiting for approval", "wait")
     if offer.paused and 0 < offer.retires <= page.deadline_time:
-        return NodeState(NodeKind.RETIRED, "Retired", "open")
+        return NodeState(NodeCondition.RETIRED, "Retired", "open")
     if liveness_of(page, node):
-        return NodeState(NodeKind.OFFLINE, "Offline", "bad")
+        return NodeState(NodeCondition.OFFLINE, "Offline", "bad")
     if offer.paused and offer.retires:
         return NodeState(
-            NodeKind.RETIRING, f"Retires on {datetime.fromtimestamp(offer.retires, UTC):%-d %b %Y}", "open"
+            NodeCondition.RETIRING, f"Retires on {datetime.fromtimestamp(offer.retires, UTC):%-d %b %Y}", "open"
         )
-    return NodeState(NodeKind.PAUSED, "Paused", "open") if offer.paused else NodeState(NodeKind.ONLINE, "Online", "ok")
+    return (
+        NodeState(NodeCondition.PAUSED, "Paused", "open")
+        if offer.paused
+        else NodeState(NodeCondition.ONLINE, "Online", "ok")
+    )

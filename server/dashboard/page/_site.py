@@ -41,7 +41,7 @@ NO_LIMIT = 100_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Dashboard:
-    """What the pages need from the server.
+    """What the pages of the dashboard need from the server.
 
     Attributes:
         title: the name of the grid.

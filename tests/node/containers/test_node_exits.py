@@ -14,7 +14,7 @@ from workloadmanager.node.containers._watcher import Watcher  # private: a real 
 from workloadmanager.node.system._exits import load_runs, record_exit, record_kills, record_start  # private: as above
 from workloadmanager.node.system._log_quote import quote_log  # private: these languages have no images here
 from workloadmanager.node.system._podman import ContainerState, Podman  # private: as above
-from workloadmanager.node.system._process import Timeouts  # private: as above
+from workloadmanager.node.system._process import AdaptiveTimeouts  # private: as above
 from workloadmanager.node.system._workload import LocalWorkload, VersionRecord  # private: as above
 from workloadmanager.node.tasks._task import KeyedSemaphore, Tasks, UpdatePolicy  # private: as above
 from workloadmanager.rules import Healthcheck, append_log_lines, split_log_lines
@@ -154,7 +154,7 @@ def test_such_a_revision_is_only_late_if_it_has_data(workload):
 
 
 def test_each_retry_of_a_command_gets_a_longer_timeout_until_an_hour_has_passed_without_one():
-    timeouts = Timeouts()
+    timeouts = AdaptiveTimeouts()
     for now, seconds in enumerate((20, 60, 180)):
         assert timeouts.choose("podman", 20, now) == seconds
         timeouts.note_miss("podman", 20, seconds, now)

@@ -8,7 +8,7 @@ from support.world import key_of
 
 from workloadmanager.node.ssh._keys import CustomerKeys
 from workloadmanager.node.ssh._logins import SshLogins
-from workloadmanager.node.ssh._messages import Connect, LogIn, Run, Sign
+from workloadmanager.node.ssh._messages import ConnectRequest, LogInRequest, RunRequest, SignRequest
 from workloadmanager.node.ssh._workload_access import WorkloadAccess
 from workloadmanager.node.trust._store import ReservationIdentity, TrustStore
 
@@ -30,8 +30,8 @@ def request_of(user):
 
 
 def test_it_signs_a_hash_and_no_text_that_could_be_a_result(logins):
-    assert logins.answer(Sign(b"\xff" * 32))[0].signature == NODE.sign_bytes(b"\xff" * 32)
-    refusal, _ = logins.answer(Sign(b"\x01" + b"all is well".ljust(31)))
+    assert logins.answer(SignRequest(b"\xff" * 32))[0].signature == NODE.sign_bytes(b"\xff" * 32)
+    refusal, _ = logins.answer(SignRequest(b"\x01" + b"all is well".ljust(31)))
     assert (refusal.kind, refusal.signature) == ("permission", b"")
 
 
@@ -45,11 +45,11 @@ def test_it_signs_a_hash_and_no_text_that_could_be_a_result(logins):
     ],
 )
 def test_a_login_needs_the_signature_of_the_customer_for_this_workload(logins, key, data, reason):
-    refusal, _ = logins.answer(LogIn("7-2", data, key.sign_bytes(data)))
+    refusal, _ = logins.answer(LogInRequest("7-2", data, key.sign_bytes(data)))
     assert (refusal.kind, refusal.number, reason in refusal.message) == ("permission", 0, True)
 
 
-@pytest.mark.parametrize("question", [Run(1, "", ""), Connect(1, "localhost", 80)])
+@pytest.mark.parametrize("question", [RunRequest(1, "", ""), ConnectRequest(1, "localhost", 80)])
 def test_nothing_runs_without_a_login(logins, question):
     refusal, descriptors = logins.answer(question)
     assert (refusal.kind, descriptors) == ("permission", [])
