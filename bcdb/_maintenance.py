@@ -177,7 +177,7 @@ def upgrade_store(
         if keep is not None:
             raise InputError("back up a database with PostgreSQL's own tools: pg_dump, or a backup of its machine")
         database = import_postgres()
-        return UpgradeResult(database.prepare(database.Connections(str(path)), upgrade=True), database.LAYOUT)
+        return UpgradeResult(database.prepare(database.DatabaseConnections(str(path)), upgrade=True), database.LAYOUT)
     directory = closed_store(path)
     with open_exclusively(directory) as (tables, before), ExitStack() as backup:
         if before == LAYOUT:
