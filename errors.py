@@ -58,7 +58,7 @@ says which gateway an order uses, and ``index`` is a problem of a store that a r
 
 
 class Hint(NamedTuple):
-    """A way on that a message names, and that depends on the front end."""
+    """A remedy that an error message suggests, worded both as a command-line flag and as a key for a form."""
 
     flag: str  # what works in a terminal; the message has these words
     key: str | None = None  # what works in a form, usually a key of a Compose file; None if it needs a terminal
@@ -79,7 +79,9 @@ UP = Hint("up")
 
 
 class Message(str):
-    """A sentence for a terminal, with what other front ends need to know of it. A template can hold hints and messages.
+    """The string of an error or a note, which also carries a code, a suggestion and hints for other front ends.
+
+    A sentence for a terminal, with what other front ends need to know of it. A template can hold hints and messages.
 
     A ``suggestion`` says what to do, and is added after a semicolon.
     """

@@ -13,7 +13,10 @@ from ..models.replies import ReservationWithStatus, Status, StatusWorkload
 
 @dataclass(repr=False)
 class App:
-    """An app at one moment. `Client.get` reads it anew."""
+    """A customer's app as read from the server at one moment: its reservation and its status.
+
+    An app at one moment. `Client.get` reads it anew.
+    """
 
     reservation: Reservation  # with the workloads of its current revision
     status: Status

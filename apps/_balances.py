@@ -153,7 +153,7 @@ def describe_reach(balance: Balance) -> str:
 
 
 class StatementLine(NamedTuple):
-    """An entry of a balance."""
+    """One entry in the statement of a customer's prepaid balance, paired with that balance."""
 
     balance: Balance
     entry: BalanceEntry

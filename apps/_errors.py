@@ -12,11 +12,14 @@ from ._app import App
 
 
 class Cancelled(Exception):
-    """The caller has set ``cancel``. What is signed stays signed, and nothing is undone, as after Ctrl-C."""
+    """Raised when the calling program cancels a running operation on an app, such as ``up``.
+
+    The caller has set ``cancel``. What is signed stays signed, and nothing is undone, as after Ctrl-C.
+    """
 
 
 class SignaturesNeeded(WorkloadManagerError):
-    """The customer has signed, and co-signers or farmers have to follow.
+    """Raised when the customer has signed, but an app still needs the signatures of co-signers or farmers.
 
     Attributes:
         app: the app that waits for them. That can also be a backup store, or the copy of a move.
@@ -33,7 +36,7 @@ class SignaturesNeeded(WorkloadManagerError):
 
 
 class Failure(NamedTuple):
-    """A workload that failed or is late, or whose change was reverted."""
+    """The report on one workload that failed, is late or had its change reverted, with its node's message."""
 
     label: str  # as ``7/db``
     message: str  # of its node; the lines after the first quote its log
@@ -55,7 +58,7 @@ class Failure(NamedTuple):
 
 
 class WorkloadsFailed(Conflict):
-    """Nodes could not run what was signed. The notes of the error quote the logs.
+    """Raised when nodes could not run the signed workloads of an app. The error's notes quote the logs.
 
     Attributes:
         failures: a `Failure` for each of these workloads.
@@ -96,7 +99,7 @@ class WorkloadsFailed(Conflict):
 
 
 class NotServed(Conflict):
-    """An app runs, but its gateway could not serve some public names so far.
+    """Raised when an app runs, but its gateway could not yet serve some of the app's public host names.
 
     Attributes:
         sites: these names, with the reasons.
@@ -114,6 +117,9 @@ class NotServed(Conflict):
 
 
 class NodeUnreachable(Unavailable):
-    """No SSH route leads to a node. ``tunnel`` is the reservation whose network this computer could still join."""
+    """Raised when the customer's computer cannot reach the node of a workload over SSH.
+
+    No SSH route leads to a node. ``tunnel`` is the reservation whose network this computer could still join.
+    """
 
     tunnel: Data | None = None

@@ -10,7 +10,7 @@ from ._app import App
 
 @dataclass(frozen=True)
 class Event:
-    """The base of all events of an operation. It prints as one line."""
+    """The base of the events that an operation such as ``up`` reports to its caller. Each prints as one line."""
 
     text: str
 
@@ -27,12 +27,15 @@ class Progress(Event):
 
 
 class Notice(Event):
-    """Something that the customer should know, like the `Plan.warnings`."""
+    """An event of an operation on an app: a warning or note for the customer, like the `Plan.warnings`."""
 
 
 @dataclass(frozen=True)
 class Question(Event):
-    """The operation is about to do something that its plan could not show. Raise an exception to stop it."""
+    """An event that asks the caller whether an operation on an app may go on with an unplanned step.
+
+    The operation is about to do something that its plan could not show. Raise an exception to stop it.
+    """
 
     refusal: str = "nothing is signed"  # how things stand if it is stopped
 

@@ -32,7 +32,7 @@ _ACTIONS = {
 
 @dataclass(frozen=True)
 class DataLossConsent:
-    """The data that a customer gives up, as in ``--hide-data`` and ``--delete-data``."""
+    """A customer's consent that a revision hides or deletes some data: ``--hide-data`` and ``--delete-data``."""
 
     hide_data: Sequence[str] = ()
     delete_data: Sequence[str] = ()

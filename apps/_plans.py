@@ -15,7 +15,10 @@ from ._events import Event, OnEvent
 
 @dataclass(kw_only=True, repr=False)
 class Plan[Result]:
-    """What an operation would do. Its guards have run, and nothing is signed before `apply`."""
+    """The base of all plans: a preview of an operation on an app, which the customer reviews and then applies.
+
+    What an operation would do. Its guards have run, and nothing is signed before `apply`.
+    """
 
     summary: str  # what it is about, in one line
     reservation_id: int = 0  # 0 for a new reservation
@@ -60,7 +63,9 @@ class Plan[Result]:
 
 
 class ConsentNeeded(Conflict):
-    """A plan would lose data or is likely a mistake. The message names the argument with which to go on.
+    """Raised when a planned operation on an app is risky, and the customer has not agreed to the risk.
+
+    A plan would lose data or is likely a mistake. The message names the argument with which to go on.
 
     Attributes:
         plan: that plan, to be shown. It cannot be applied.
@@ -96,7 +101,7 @@ def attach_steps[Result](
 
 @dataclass(kw_only=True, repr=False)
 class OrderPlan(Plan[App]):
-    """The plan of a new reservation."""
+    """The plan to order a new reservation, which the customer reviews before signing."""
 
     order: drafts.NewOrder  # its ``dry_run`` has the reservation, and the status that it would get
     replaced: App | None = None  # the live app that it takes over from, in a move or a restore
@@ -104,7 +109,7 @@ class OrderPlan(Plan[App]):
 
 @dataclass(kw_only=True, repr=False)
 class ChangePlan(Plan[App]):
-    """The plan of a revision."""
+    """The plan to change an existing app by a new revision, which the customer reviews before signing."""
 
     change: drafts.Change  # its ``dry_run`` has a step for each workload that changes
     reach: Sequence[str] = ()  # those of its warnings that are about open ports, shared networks and shared folders
@@ -119,7 +124,7 @@ class DeletionPlan(Plan[App]):
 
 @dataclass(kw_only=True, repr=False)
 class ExtensionPlan(Plan[App]):
-    """The plan to give an app a later end."""
+    """The plan to extend an app's reservation, so that the app expires later."""
 
     app: App
     until: int  # Unix time
@@ -127,6 +132,6 @@ class ExtensionPlan(Plan[App]):
 
 @dataclass(frozen=True)
 class FurtherPlan(Event):
-    """The operation needs a further revision, which its first plan could not show."""
+    """An event with the plan of a further revision that an operation needs, and could not show at first."""
 
     plan: ChangePlan

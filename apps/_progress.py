@@ -25,7 +25,7 @@ _BUSY = ("waiting", "pending", "late")
 
 
 class ProgressLine(NamedTuple):
-    """The progress of a workload on one node."""
+    """One row of the progress display during a deploy: a workload, its node, its status and the time waited."""
 
     label: str
     node_id: str

@@ -27,7 +27,7 @@ _NO_ADDRESS = ("", "0.0.0.0", "::")  # noqa: S104 - nothing is bound
 
 
 class RemoteWorkload:
-    """A workload at its node, by its global id.
+    """A handle on one workload, by its global id, that finds SSH routes to the workload's node and logs in.
 
     Attributes:
         app: the app that it belongs to.

@@ -30,7 +30,7 @@ _CHUNK_SIZE = 1024 * 1024
 
 
 class Backup(msgspec.Struct, frozen=True, kw_only=True):
-    """The metadata of a backup of a store."""
+    """The metadata of a backup of the server's database, as saved in ``backup.json``."""
 
     layout: int  # the layout of the store
     made: int  # when it was made, in Unix time
@@ -55,7 +55,7 @@ class StoreContents:
 
 
 class PruneResult(NamedTuple):
-    """What `prune_backups` did."""
+    """The result of pruning old database backups: those deleted, and those kept as they have no store id."""
 
     deleted: list[Path]
     unnamed: list[Path]  # backups of earlier versions. They have no store id, so they are kept.

@@ -22,7 +22,7 @@ _READ_INTERVAL = 10  # seconds
 
 
 class StoredClock(msgspec.Struct, frozen=True, array_like=True):
-    """The stored state of the clock."""
+    """The stored record that detects clock jumps: the last time seen, and by how much deadlines are delayed."""
 
     time: int = 0  # the Unix time of the last poll that was stored; 0 for never
     gap: int = 0  # the seconds by which deadlines are delayed; earlier versions stored `back` as a negative gap

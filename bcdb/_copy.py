@@ -48,7 +48,10 @@ class CopyResult(NamedTuple):
 
 
 class _CopyMark(msgspec.Struct, array_like=True, frozen=True):
-    """What the last copy has left in its target. It is an internal counter, so it is neither exported nor copied."""
+    """A stored marker in the target of a database copy: its source, and a checksum that shows later changes.
+
+    What the last copy has left in its target. It is an internal counter, so it is neither exported nor copied.
+    """
 
     source: bytes = b""  # identifies the store that was copied
     source_changes: int = 0  # `_count_changes` of that store

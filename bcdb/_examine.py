@@ -27,7 +27,7 @@ _SAMPLE_SIZE = 2_000
 
 
 class StoreFormat(NamedTuple):
-    """The layout of a store, and whether every page of its file was verified."""
+    """The layout version of a checked database, and whether every page of its file was verified."""
 
     layout: str
     pages: bool
@@ -51,7 +51,7 @@ class OldestQueuedWorkload(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StoreCheck:
-    """The result of examining a store of any kind."""
+    """The findings of a read-only check of the server's database, whether it is LMDB or PostgreSQL."""
 
     problems: tuple[str, ...] = ()  # a message for each inconsistency
     looked_at: int = 0  # how many documents were checked
@@ -66,7 +66,7 @@ class StoreCheck:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskStoreCheck(StoreCheck):
-    """The result of examining a store on disk."""
+    """The findings of a read-only check of an LMDB database on disk, with its size, readers and last backup."""
 
     size: int  # of its data file, in bytes
     in_use: int  # the bytes of the pages that are in use
@@ -80,7 +80,10 @@ class DiskStoreCheck(StoreCheck):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DatabaseCheck(StoreCheck):
-    """The result of examining a store in a database. For another layout, only the layout and the promises are set."""
+    """The findings of a read-only check of a PostgreSQL database.
+
+    The result of examining a store in a database. For another layout, only the layout and the promises are set.
+    """
 
     layout: int  # the version of its tables; 0 if there are none
     newest: int  # the version that this package reads and writes

@@ -58,7 +58,7 @@ def back_up_store(
 
 
 class ReadableStore(NamedTuple):
-    """Where a store can be opened without a change of its layout."""
+    """The path at which to read a database without upgrading it: its own, or that of an upgraded copy."""
 
     location: str | Path
     earlier_layout: int = 0  # that of the store, if the location is an upgraded copy of it

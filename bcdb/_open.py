@@ -16,7 +16,7 @@ from .tables._writer import WAITING
 
 
 class LmdbStore(Store):
-    """A store on disk, or in memory."""
+    """The server's database of reservations on LMDB, either on disk or in memory."""
 
     layout = LAYOUT
 

@@ -83,7 +83,7 @@ class SavedLogin(TypedDict):
 
 
 class SavedLogins(TypedDict):
-    """The content of the file of logins."""
+    """The content of the file in which the command line saves its login at each grid, and the current grid."""
 
     current: str  # the name of the grid that commands use; empty if they use the store
     grids: dict[str, SavedLogin]

@@ -25,7 +25,9 @@ _SYSTEM_BACKENDS = {f"keyring.backends.{name}" for name in ("macOS", "SecretServ
 
 
 class KeyChain:
-    """Opens the keys of one command, and asks for each passphrase at most once.
+    """Unlocks key files for one command, with passphrases that are typed or kept in the system's key chain.
+
+    Opens the keys of one command, and asks for each passphrase at most once.
 
     Attributes:
         typed: the passphrases that were typed and are not in the key chain, by their public keys.

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 else:
 
     class _Folder:
-        """A folder of commands, whose modules are imported at their first use."""
+        """A lazy stand-in for a subpackage or module, which is imported at the first use of a name in it."""
 
         def __init__(self, name: str) -> None:
             self._name = name

@@ -58,7 +58,10 @@ REMOTE = ("connect", "role", "login")
 
 
 class Session(typer.Context):
-    """One run of a command. It is typer's context; `obj` has the given shared options by name."""
+    """The state of one command-line run: its shared options, its database or server connection, and its output.
+
+    One run of a command. It is typer's context; `obj` has the given shared options by name.
+    """
 
     def lookup_default(self, name: str, call: Any = True) -> Any:  # noqa: ANN401, FBT002 - as typer calls it
         """Return False for ``--help``. To check its default, None, typer would load pydantic."""

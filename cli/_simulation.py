@@ -19,7 +19,10 @@ _SNAPSHOT_PAUSE = 0.4  # seconds
 
 
 class SimulatedOffer(TypedDict, total=False):
-    """The arguments of `nodes_offer` in which simulated nodes differ."""
+    """The keyword arguments for what a simulated node offers: images, public IPv6 and a public name's price.
+
+    The arguments of `nodes_offer` in which simulated nodes differ.
+    """
 
     images: Sequence[str]
     public_ip6: bool

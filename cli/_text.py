@@ -109,7 +109,7 @@ def error_lines(error: WorkloadManagerError) -> list[str]:
 
 
 class Column[Row](NamedTuple):
-    """A column of a table."""
+    """The definition of a column in a table for the terminal: its heading, its cell text and its layout."""
 
     title: str  # its heading
     text: Callable[[Row], str]  # returns the text of the column for an object

@@ -37,7 +37,9 @@ _NO_OPENSSH_DEFAULTS: dict[str, Any] = {
 
 
 class SshConnection:
-    """A login as a workload, over the first route in ``ways`` that reaches its node. Host keys are verified.
+    """A customer's SSH connection to the node that runs a workload.
+
+    A login as a workload, over the first route in ``ways`` that reaches its node. Host keys are verified.
 
     ``interrupt`` is called often during the login and during `run`. It ends the wait by raising an exception.
     ``label`` is what errors call the workload; by default its global id.

@@ -34,7 +34,7 @@ _MANIFESTS = (
 
 
 class RegistryCredentials(Protocol):
-    """A login at a registry."""
+    """The user name and the password for a container image registry."""
 
     @property
     def username(self) -> str: ...
@@ -44,7 +44,7 @@ class RegistryCredentials(Protocol):
 
 
 class RegistryError(OSError):
-    """A registry has not answered, or has answered with the HTTP ``status`` of an error."""
+    """Raised when an image registry does not answer, or answers with the HTTP ``status`` of an error."""
 
     def __init__(self, message: str, status: int = 0, challenge: str = "") -> None:
         super().__init__(message)
@@ -53,7 +53,7 @@ class RegistryError(OSError):
 
 
 class _Response(NamedTuple):
-    """The status and the headers of a registry's response."""
+    """The body and the content digest of an HTTP response from a container image registry."""
 
     body: bytes
     digest: str
@@ -89,7 +89,7 @@ def _make_pool(proxy: str) -> urllib3.PoolManager:
 
 
 class ImageRepository:
-    """A repository at a registry. It authenticates when it is challenged."""
+    """An HTTP client for one repository at an image registry, which authenticates when it is challenged."""
 
     def __init__(self, origin: str, name: str, login: RegistryCredentials | None) -> None:
         self._origin = origin

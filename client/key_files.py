@@ -28,7 +28,10 @@ BOX_BYTES = 24 + 16 + 32  # a secret box of 32 bytes, with its nonce and checksu
 
 
 class EncryptedSeed(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """An encrypted seed. If its costs are too high, it is refused before the passphrase is asked for."""
+    """The ed25519 seed of a signing key, encrypted with a passphrase for a key file.
+
+    An encrypted seed. If its costs are too high, it is refused before the passphrase is asked for.
+    """
 
     salt: Annotated[bytes, msgspec.Meta(min_length=SALT_BYTES, max_length=SALT_BYTES)]
     operations: Annotated[int, msgspec.Meta(ge=1, le=16)]  # the costs of argon2id, as above
@@ -58,7 +61,7 @@ class KeyFile(
     tag_field="format",
     tag="workloadmanager-key/1",
 ):
-    """The content of a key file. Its ``repr`` shows the public key only."""
+    """The parsed JSON file that holds a signing key. Its ``repr`` shows the public key only."""
 
     name: str  # what its owner calls the key
     public_key: Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{64}$")]  # 64 hex digits

@@ -99,7 +99,7 @@ class Import(_Request, frozen=True):
 
 
 class Compare(_Request, frozen=True):
-    """An SSH request to check an import beforehand.
+    """An SSH request to check whether importing a tar archive would replace a file by one of another kind.
 
     Fails if its input, an archive whose files can be empty, would replace a file by one of another kind.
     """
@@ -108,7 +108,7 @@ class Compare(_Request, frozen=True):
 
 
 class Resolve(_Request, frozen=True):
-    """An SSH request for the path to which a path in a container leads through all of its links."""
+    """An SSH request to resolve all symbolic links of a path in a container."""
 
     path: bytes
 
@@ -159,7 +159,7 @@ class FindClashes(_Request, frozen=True):
 
 
 class Backup(_Request, frozen=True):
-    """An SSH request for a backup.
+    """An SSH request to take a backup snapshot of an app now.
 
     In a backup container: takes a snapshot that begins after this request, and writes that `Snapshot` as JSON.
     """
@@ -232,7 +232,7 @@ Request = (
 
 
 class UsageAmount(msgspec.Struct, frozen=True, omit_defaults=True):
-    """How much of something is used: in cores, bytes or files."""
+    """A container's use of one resource, with the limit: in cores, bytes or files."""
 
     used: int | float
     limit: int | float
@@ -240,7 +240,7 @@ class UsageAmount(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class UsageReport(msgspec.Struct, frozen=True):
-    """What a container uses."""
+    """A node's reply with the processor, memory and disk that a container uses, and their limits."""
 
     running: bool
     cores: UsageAmount
@@ -250,14 +250,14 @@ class UsageReport(msgspec.Struct, frozen=True):
 
 
 class SurveyReport(msgspec.Struct, frozen=True):
-    """The files of a volume that gets those of a project."""
+    """A node's reply that lists the files that the customer sent to a volume, and says if it has other data."""
 
     sent: dict[str, FileVersion]  # those that the customer has sent last for this service, by their paths in it
     has_data: bool  # whether it has other files with content
 
 
 class Process(msgspec.Struct, frozen=True):
-    """A process, with the ids that it has in its container."""
+    """One row of a container's process list: PID and UID inside the container, memory and command."""
 
     pid: int
     uid: int
@@ -275,7 +275,7 @@ class Hop(NamedTuple):
 
 
 class NotUnderstood(InputError):
-    """A node does not know a request, or one of its fields."""
+    """Raised when a node does not know an SSH request, or one of the request's fields."""
 
 
 def error_of(kind: str, message: str) -> WorkloadManagerError:

@@ -21,7 +21,7 @@ Strings = str | tuple[str, ...]
 
 
 class Option(NamedTuple):
-    """How an option of the server is given: by a flag, a variable, or a key of its file."""
+    """The declaration of one server setting, which a flag, a variable or a key of the configuration file gives."""
 
     table: str  # its table in the configuration file
     takes: str  # "flag", "text", "texts", "file" or "folders"; relative paths begin at the folder of the file
@@ -36,7 +36,10 @@ class Option(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Configuration:
-    """The configuration of a service, not yet checked. Fields are named as in `Gedis` and `Http`, except ``http``."""
+    """All settings of the workload manager's server, such as the addresses that it listens at.
+
+    The configuration of a service, not yet checked. Fields are named as in `Gedis` and `Http`, except ``http``.
+    """
 
     listen: Annotated[
         Strings,

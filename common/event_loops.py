@@ -29,7 +29,7 @@ def make_loop(factory: Callable[[], asyncio.AbstractEventLoop] = asyncio.new_eve
     base: Any = import_module("gevent.selectors").GeventSelector  # the host may have left `selectors` unpatched
 
     class Selector(base):  # type: ignore[misc]  # gevent has no annotations
-        """The selector of an event loop, which also works where gevent has patched the standard library."""
+        """The selector of an event loop under gevent."""
 
         def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
             ready: list[tuple[selectors.SelectorKey, int]] = super().select(timeout)
@@ -76,7 +76,7 @@ def isolate_thread() -> None:
 
 
 class _LoopState(NamedTuple):
-    """What asyncio keeps for each system thread."""
+    """The state that asyncio keeps for each system thread: running loop, current task and generator hooks."""
 
     loop: asyncio.AbstractEventLoop | None = None
     task: asyncio.Task[Any] | None = None
@@ -98,7 +98,10 @@ def _swap_state(state: _LoopState) -> _LoopState:
 
 
 class _Tracer:
-    """Is called at each switch of greenlets. Each isolated one has a state of its own, and all others share one."""
+    """A greenlet trace function that swaps asyncio's per-thread state, so that event loops run under gevent.
+
+    Is called at each switch of greenlets. Each isolated one has a state of its own, and all others share one.
+    """
 
     def __init__(self, earlier: Callable[[str, Any], object] | None) -> None:
         self._earlier = earlier  # the host's own tracer

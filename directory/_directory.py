@@ -24,7 +24,7 @@ _REPORTED_FIELDS = ("node_id_v1", "os_version", "address", "location", "uptime",
 
 
 class Directory(NodeLookups):
-    """The directory in the store: nodes and farms.
+    """The built-in register of nodes and farms, which reads and changes their entries in the database.
 
     The methods that end in ``_change`` check their arguments, and return a change for the store to run. Their
     ``limits`` are the settings with the limits for one user, or None for no limits.

@@ -19,7 +19,10 @@ from ._names import check_name, holder_of, resolve_name, skeleton_indexes
 
 
 class SideCollection[T]:
-    """Extra data of users, farms or nodes that their models have no fields for. A missing document has the default."""
+    """A database collection that is kept beside the entries of users, farms or nodes.
+
+    Extra data of users, farms or nodes that their models have no fields for. A missing document has the default.
+    """
 
     def __init__(self, collection: str, default: T) -> None:
         self.collection = collection
@@ -76,7 +79,7 @@ def summaries_of(found: Mapping[Key, bytes]) -> dict[Key, EntrySummary]:
 
 @dataclass
 class Entries[E]:
-    """The documents of a collection, as objects of a model."""
+    """Reads and writes one collection of users, farms, nodes or hardware proofs, as objects of its model."""
 
     store: Store
     registry: Registry

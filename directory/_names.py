@@ -25,7 +25,7 @@ _ASCII = re.compile(r"[ -~]+")
 
 
 class NamedCollection(Protocol):
-    """A collection whose documents have names."""
+    """The protocol of a database collection whose entries have unique names: users, farms or nodes."""
 
     @property
     def collection(self) -> str:

@@ -77,7 +77,7 @@ _MAX_KEY_CHANGES = 100
 
 
 class Phonebook:
-    """The phonebook in the store: users and their keys.
+    """The built-in register of users and their public keys, which reads and changes them in the database.
 
     Arguments:
         store: has the collections ``user``, ``user_change`` and ``user_keys``.

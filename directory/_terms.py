@@ -27,7 +27,7 @@ class OtherPrice(msgspec.Struct, frozen=True):
 
 
 class FarmTerms(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The terms of a farm that its model has no fields for."""
+    """A farm's stored terms that its model has no fields for, such as its accept rule, contact and grace."""
 
     rule: AcceptRule = NO_RULE
     price: OtherPrice | None = None

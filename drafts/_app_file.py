@@ -75,7 +75,9 @@ _AS_BEFORE = BackupConfig()
 
 
 class AppDefinition:
-    """A `Spec`, a Compose project, or the content of the order file ``source``, on its way to a reservation.
+    """Turns an app's Compose file or order file into a new reservation, or into a revision of an existing one.
+
+    A `Spec`, a Compose project, or the content of the order file ``source``, on its way to a reservation.
 
     Call `find`, and then `plan_order` or `revise`. The reservation's name is the first of these: ``name``, the name in
     the file, the name of the file's network, a name derived from ``folder``.

@@ -20,7 +20,7 @@ from .sealing._kept import Kept, make_copies
 
 
 class Draft(NamedTuple):
-    """A reservation before it is registered."""
+    """An unregistered, unsigned reservation made from a dashboard form or ``reservation new``, with its notes."""
 
     data: dict[str, Any]  # the fields of ``data_reservation``
     access: str  # the WireGuard configuration of the customer's computer; empty if it is not in the network
@@ -85,7 +85,9 @@ def _plan_requirements(manager: Manager, customer_tid: int, sources: Sources, sp
 
 
 class ProjectDraft:
-    """A Compose project on its way to a draft. It reads no file and no variable, and contacts no registry.
+    """Turns a Compose project into the data of an unregistered reservation, without the customer's signing key.
+
+    A Compose project on its way to a draft. It reads no file and no variable, and contacts no registry.
 
     Its secrets get digests only with a ``digest_key``, as in `Sources`. The first ``up`` that has their values seals
     them again.

@@ -12,7 +12,7 @@ from .revisions._base import Customer
 
 @dataclass(frozen=True)
 class NewOrder:
-    """A reservation before it is registered."""
+    """A new reservation that has passed the server's dry run, and is ready to be registered and signed."""
 
     dry_run: ReservationWithStatus
     remarks: list[str]  # notes and warnings for the customer

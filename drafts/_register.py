@@ -24,7 +24,9 @@ _IDEMPOTENCY_KEY_TTL = 32 * 86400  # seconds; servers keep an idempotency key fo
 
 
 class FileOrder:
-    """A reservation from an order file named ``source``. Durations in it count from ``now``.
+    """Completes the reservation that an order file describes, and registers it at most once.
+
+    A reservation from an order file named ``source``. Durations in it count from ``now``.
 
     All validation errors are reported at once, each with its line.
 

@@ -51,7 +51,10 @@ class PackageRecord(NamedTuple):
 
 
 class PackageRecords(dict[str, PackageRecord]):
-    """The records by name. If two packages have the same name, the second is listed by its path."""
+    """A dictionary of the packages that were found, each with its status.
+
+    The records by name. If two packages have the same name, the second is listed by its path.
+    """
 
     @classmethod
     def of(cls, paths: Iterable[str | Path]) -> Self:

@@ -45,7 +45,7 @@ class CheckState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One check of the health."""
+    """The outcome of one health check of the server: its name, its state, a message, and what to do next."""
 
     name: str  # one word
     state: CheckState

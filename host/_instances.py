@@ -21,7 +21,7 @@ _START_TIMEOUT = 5.0  # seconds for which another thread waits for the packages;
 
 @dataclass(eq=False)
 class Instance:
-    """A workload manager, from before the start of its packages until they have stopped."""
+    """The record of a workload manager in this process, from before its packages start until they have stopped."""
 
     handle: WorkloadManager
     runtime: Runtime
@@ -121,7 +121,10 @@ def refuse_default_store(default: Path) -> None:
 
 
 class _Marker:
-    """A temporary file with the stores of a program. Its name comes from the key that only its own workers share."""
+    """A temporary file that tells a program's worker processes which databases the program has opened.
+
+    A temporary file with the stores of a program. Its name comes from the key that only its own workers share.
+    """
 
     def __init__(self) -> None:
         self._writer = 0  # the id of the first process that has named a store; only that one changes the file

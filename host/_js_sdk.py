@@ -11,7 +11,7 @@ _FACTORY = "jumpscale.servers.threebot.threebot"  # is loaded once a program use
 
 
 class AddedPackage(Protocol):
-    """A package of a 3Bot."""
+    """The protocol of the workload manager's package object in a js-sdk 3Bot: its saved options, and ``start``."""
 
     kwargs: dict[str, object]  # the options that the 3Bot has saved
 

@@ -47,7 +47,7 @@ class LoadedPackage(NamedTuple):
 
 
 class Loader:
-    """Loads packages one after another, and records the status of each."""
+    """Loads 3Bot packages with their models and actors, one after another, and records the status of each."""
 
     def __init__(self, registry: Registry, left_out: Collection[str], attributes: Collection[str]) -> None:
         """Load this package, without some of its calls. No call can have the name of one of the ``attributes``."""

@@ -35,7 +35,7 @@ def metrics_of(runtime: Runtime) -> str:
 
 
 class _Snapshot(Collector):
-    """The current metrics of a workload manager, for Prometheus."""
+    """A Prometheus collector that gives the current metrics of a workload manager."""
 
     def __init__(self, runtime: Runtime) -> None:
         self._runtime = runtime

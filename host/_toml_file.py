@@ -19,7 +19,7 @@ Guard = Callable[[os.stat_result, Path], Problem | None]
 
 
 class TomlFile(TomlText):
-    """The tables of a TOML text, and their validation errors."""
+    """A parsed TOML file, such as a manifest or a configuration, that collects its validation errors."""
 
     def __init__(self, text: str, source: str, *, quote: bool = True) -> None:
         super().__init__(text, source, quote=quote)

@@ -17,7 +17,7 @@ _START_TIME = 15.0  # seconds for a container to come back after a boot, before 
 
 
 class Liveness:
-    """Notices dead programs. Use it only from the agent's thread."""
+    """Detects containers whose program has died, without asking podman. Use it only from the agent's thread."""
 
     def __init__(self) -> None:
         self._monitors = _find_monitors()  # of the containers that have outlived the last agent

@@ -30,14 +30,14 @@ _WORKLOAD_FOLDER = re.compile(r"[0-9]+-[0-9]+\.[0-9]+\.[0-9]+")
 
 
 class PoolReading(NamedTuple):
-    """What the apps use of the pool, as the node tells the server."""
+    """A measurement of what apps use of a node's shared disk and memory, as reported to the server."""
 
     report: reports.PoolUsage
     warnings: tuple[str, ...] = ()
 
 
 class PoolMeter:
-    """Measures what each app uses of the pool's disk and memory.
+    """Measures what each app uses of the disk and the memory that a node's apps share.
 
     It runs in a thread of its own, as a walk through a million files must not hold up a poll.
     """

@@ -34,7 +34,7 @@ type Value = Any
 
 
 class InvalidValue(Exception):
-    """A value is not valid. ``message`` does not quote it, as it can be secret."""
+    """Raised when a value does not fit its schema type. ``message`` does not quote it, as it can be secret."""
 
     def __init__(self, message: str, quoting: str = "") -> None:
         super().__init__(message + quoting)
@@ -42,7 +42,7 @@ class InvalidValue(Exception):
 
 
 class Conversion:
-    """The conversion of a value and everything in it: options, limits, and the validation errors so far."""
+    """The state of converting one nested value to its schema type: options, limits, and the errors so far."""
 
     def __init__(
         self,

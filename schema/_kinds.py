@@ -52,7 +52,7 @@ def show_unchanged(value: Value) -> Value:
 
 @dataclass(eq=False)
 class Kind:
-    """The type of a property: which values it accepts, and how it stores and shows them."""
+    """The type of a schema's property: which values it accepts, and how it stores and shows them."""
 
     name: str = ""  # its letters in the documentation, such as ``S`` or ``LO``
     annotation: Value = None  # the type of the values it keeps, as msgspec checks them
@@ -301,7 +301,7 @@ class Enumeration(enum.IntEnum):
 
 
 class EnumerationKind(Kind):
-    """``E``: one of a list of values, by name in any case or by number; ``""`` is the first."""
+    """The schema type ``E``: one of a list of values, by name in any case or by number; ``""`` is the first."""
 
     def __init__(self, title: str, names: Iterable[str]) -> None:
         enumeration = _make(title, [name.strip() for name in names])

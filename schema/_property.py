@@ -24,7 +24,7 @@ _HIGHEST = 2**64 - 1
 
 
 class ListKind(Kind):
-    """``L`` and the letters of another type: a list of values of that type."""
+    """The schema type for a list, written as ``L`` and the letters of the type of its values."""
 
     def __init__(self, element: Kind) -> None:
         super().__init__(f"L{element.name}", list[element.annotation], [])  # type: ignore[name-defined]  # made at run time
@@ -67,7 +67,10 @@ def _split(text: str) -> list[str]:
 
 
 class FreeKind(Kind):
-    """``dict``: an object with string keys; ``json``: any JSON value except a string, which is parsed as JSON."""
+    """The schema types for free-form data.
+
+    ``dict``: an object with string keys; ``json``: any JSON value except a string, which is parsed as JSON.
+    """
 
     def __init__(self, name: str, basis: type) -> None:
         super().__init__(name, hooked_type(name, basis, self._decoded), {}, default=_parse, shows=to_builtins)
@@ -167,7 +170,7 @@ _PARTS = re.compile(
 
 @dataclass(frozen=True)
 class Property:
-    """One property of a schema."""
+    """One field of a data schema: its name, its type, its default and its index."""
 
     name: str  # its name, which is a Python identifier
     kind: Kind

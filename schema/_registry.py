@@ -46,7 +46,7 @@ class SchemaBlock(NamedTuple):
 
 
 class DocstringSchemas(NamedTuple):
-    """The blocks of a docstring, and the help text without them."""
+    """The input, output and access blocks parsed from an actor's docstring, and the help text without them."""
 
     input: SchemaBlock | None  # ``in``
     output: SchemaBlock | None  # ``out``
@@ -84,7 +84,7 @@ def read_blocks(docstring: str) -> DocstringSchemas:
 
 
 class Registry:
-    """Schemas by url and by md5. For a url, the newest version is used.
+    """The registry of data schemas, by url and by md5. For a url, the newest version is used.
 
     Arguments:
         clock: returns the current Unix time; relative dates (``+4h``) need it. Without one, `Schema.convert` refuses

@@ -25,7 +25,7 @@ _DUMP_ERRORS = (msgspec.MsgspecError, TypeError, ValueError, OverflowError, Attr
 
 @dataclass(kw_only=True, eq=False, repr=False)
 class Schema:
-    """One version of a schema. `Registry` creates them.
+    """One version of a data schema, which validates, encodes and decodes its objects. `Registry` creates it.
 
     Methods that take an object also take any value that `convert` accepts, and raise `InputError` for others.
     """
@@ -265,7 +265,7 @@ class Schema:
 
 
 class ObjectKind(Kind):
-    """``O``: an object of another schema."""
+    """The schema type ``O``: a nested object of another schema."""
 
     def __init__(self, lookup: Callable[[str], Schema], url: str) -> None:
         super().__init__("O", object, None, shows=lambda value: lookup(url).show_object(value))
@@ -286,7 +286,7 @@ class ObjectKind(Kind):
 
 @dataclass(eq=False)
 class CompiledType:
-    """The type of a schema, and its decoders."""
+    """The ``msgspec.Struct`` class that was generated for a schema, and its MessagePack decoders."""
 
     type: StructType
     is_plain: bool = False  # whether msgspec can convert to it: no random defaults, and no loops

@@ -50,11 +50,11 @@ class _Session(NamedTuple):
 
 
 class TooManyRequests(Overloaded):
-    """Too many failed logins, or calls without a login, from one address."""
+    """Raised when one IP address has made too many failed logins, or too many calls without a login."""
 
 
 class MinuteCounter:
-    """Counts for each address of a client, and begins anew each minute."""
+    """A counter for rate limits, with one count for each client address, which is reset every minute."""
 
     def __init__(self, monotonic: Callable[[], float]) -> None:
         self._monotonic = monotonic

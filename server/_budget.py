@@ -39,7 +39,7 @@ def group_address(host: str) -> str:
 
 @dataclass(eq=False, slots=True)
 class ConnectionSlot:
-    """The place of one connection in the limits for clients without a login."""
+    """One connection's share of the connection and memory budget for clients that are not logged in."""
 
     overhead: int = 0  # the bytes that it takes without any request
     evict: Callable[[Overloaded], object] | None = None  # ends the connection
@@ -64,7 +64,9 @@ class _Usage:
 
 
 class StrangerBudget:
-    """Counts each connection at a closed address until a member logs in on it. Use it only in the event loop.
+    """The budget of connections, memory and calls that all clients without a login share.
+
+    Counts each connection at a closed address until a member logs in on it. Use it only in the event loop.
 
     A connection has to be open before it can log in. So a full budget does not simply refuse: an older connection gives
     way if it has had its time, or has a weaker claim. An address is *familiar* if a member has logged in from it.

@@ -23,7 +23,7 @@ _VALIDITY = re.compile(rb"0.(?:\x17\r\d{12}|\x18\x0f\d{14})Z(?:\x17\r|\x18\x0f)(
 
 
 class Certificate:
-    """The certificate of a server, if it has one. If its files change, new connections get the new one."""
+    """The TLS certificate of a server, if it has one. If its files change, new connections get the new one."""
 
     context: ssl.SSLContext | None = None
     until = 0  # when it expires, in Unix time

@@ -80,7 +80,7 @@ def read_configuration(file: str | Path) -> tuple[Configuration, list[Problem]]:
 
 
 class SingleAddress(tuple[str, ...]):
-    """An address that was given as a string instead of a list, so that the path of an error has no index."""
+    """A tuple that marks a listen address configured as a string, not a list, so that its errors have no index."""
 
     __slots__ = ()
 
@@ -99,7 +99,7 @@ def _validate(option: Option | None, value: object) -> tuple[str, str] | None:
 
 
 class CheckedConfiguration(NamedTuple):
-    """A configuration that passed `check`."""
+    """The server's configuration after `check` has validated it, with its options for Gedis and HTTP."""
 
     configuration: Configuration  # as it was given
     gedis: Gedis  # the options of the server
@@ -244,7 +244,7 @@ def _check_folder(folder: Path, what: str) -> None:
 
 @dataclass(frozen=True, slots=True)
 class SecretsFile:
-    """The contents of a secrets file.
+    """The parsed secrets file of the server: login secrets, operator keys, and secrets for notifications.
 
     Attributes:
         secrets: the secret of each role: ``operator``, ``node:<node id>``, ``user:<threebot id>``.

@@ -19,7 +19,7 @@ class Grant:
 
 
 class Grants:
-    """The logins with keys that can be replaced. Use it only in the event loop."""
+    """Tracks logins, to revoke those whose key was replaced or removed. Use it only in the event loop."""
 
     def __init__(self, context: Context) -> None:
         self._context = context

@@ -9,7 +9,7 @@ _MAX_TURN = 3.0  # seconds; a request that takes longer is waiting for something
 
 
 class LargeRequests:
-    """The queue of the large requests of both protocols. They wait undecoded. Use it only in the event loop."""
+    """The queue in which large HTTP and Redis requests wait undecoded. Use it only in the event loop."""
 
     def __init__(self, monotonic: Callable[[], float]) -> None:
         self._monotonic = monotonic

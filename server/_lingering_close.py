@@ -11,7 +11,7 @@ _MAX_HALF_CLOSED = 64
 
 
 class LingeringClose:
-    """The latest refused connections. They stay half open, as a TCP reset could discard the error."""
+    """Keeps the latest refused connections half open, as a TCP reset could discard the error sent to them."""
 
     def __init__(self) -> None:
         self._closers: deque[Callable[[], object]] = deque()
@@ -47,7 +47,7 @@ class LingeringClose:
 
 
 class RefusingProtocol(asyncio.Protocol):
-    """Sends an error as soon as the TLS handshake is over."""
+    """An asyncio protocol that refuses a connection: it sends an error as soon as the TLS handshake is over."""
 
     def __init__(self, lingering: LingeringClose, reply: bytes) -> None:
         self._lingering = lingering

@@ -71,7 +71,7 @@ class JsonLines(TextLines):
 
 
 class NonBlockingHandler(logging.Handler):
-    """Writes lines to an open file, and drops those that it cannot write: nobody reads the pipe, or the disk is full.
+    """A logging handler that drops the lines it cannot write, as nobody reads the pipe or the disk is full.
 
     The next line that can be written comes after a warning with the number of dropped lines.
     """

@@ -54,7 +54,7 @@ _running: weakref.WeakSet[Server] = weakref.WeakSet()
 
 
 class Server:
-    """Serves the calls on its addresses, in a thread of its own."""
+    """The network server that serves the calls over HTTP and the Redis protocol, in a thread of its own."""
 
     loop: asyncio.AbstractEventLoop
 

@@ -40,7 +40,7 @@ _CATCH_UP_TIMEOUT = 60  # seconds that the service waits for its dashboard befor
 
 
 class ReadyService:
-    """The addresses of a service that is ready, and the path of its store, without the password of a database.
+    """What the server announces once it is ready: its addresses, and its database's path without a password.
 
     ``addresses`` and ``http`` say for each whether clients that are not logged in are guests there, ``metrics`` has
     those that serve only metrics, and ``legacy`` those for clients of the successor system, which do not log in.

@@ -16,7 +16,7 @@ _MAX_OF_ROLE = 16  # older ones last only until the next restart
 
 
 class StoredSession(NamedTuple):
-    """A login, as a restart finds it."""
+    """A login session as it is kept in the database, so that it survives a restart of the server."""
 
     digest: bytes  # of its token
     role: str

@@ -53,7 +53,7 @@ _TABLES: tuple[tuple[Actors, str, tuple[str, ...]], ...] = (
 
 @dataclass(frozen=True, slots=True, eq=False)
 class CommandRoute:
-    """The actor that a command goes to."""
+    """The route from a call name in an HTTP request or a Redis command to the actor that handles the call."""
 
     name: str  # its name in this process
     call: CallDeclaration  # its call
@@ -115,7 +115,7 @@ class CommandNames:
 
 @dataclass(slots=True, kw_only=True)
 class ServerState:
-    """The state that connections of both protocols share. It belongs to the thread of the event loop."""
+    """The server's state that HTTP and Redis connections share. It belongs to the thread of the event loop."""
 
     calls: CallDispatcher
     names: CommandNames

@@ -16,7 +16,7 @@ _RECORD_BYTES = 16 * 1024
 
 
 class TlsLayer(asyncio.Protocol, asyncio.Transport):
-    """The protocol of a socket's transport, and the transport of the protocol that gets the plain text."""
+    """An asyncio TLS adapter: the protocol of the socket's transport, and the transport of the plain text."""
 
     _transport: asyncio.Transport
 

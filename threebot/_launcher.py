@@ -93,7 +93,9 @@ def start(
 
 
 class Packages:
-    """The packages of this process, each found by its name as an attribute.
+    """The registry behind ``j.threebot.package``, which lists, adds and starts the 3Bot packages of a process.
+
+    The packages of this process, each found by its name as an attribute.
 
     One workload manager runs for all of them. The first ``start()`` of any package starts it, with every package that
     is installed or was added by then. Without arguments, it also finds one that was started in another way.
@@ -232,7 +234,7 @@ def _resolve_paths(arguments: dict[str, Any]) -> dict[str, Any]:
 
 
 class Package:
-    """One package of this process, by its name."""
+    """A handle on one 3Bot package of this process, by its name, which starts and stops the workload manager."""
 
     def __init__(self, packages: Packages, name: str) -> None:
         self._packages = packages
@@ -279,7 +281,7 @@ class Package:
 
 
 class Threebot(SimpleNamespace):
-    """``j.threebot`` of the original shell."""
+    """The namespace that imitates ``j.threebot`` of the JumpScale shell, and holds the 3Bot packages."""
 
     package: Packages
 

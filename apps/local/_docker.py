@@ -31,7 +31,7 @@ _AT_REST = (*_NEW, "exited", "stopped", "dead")
 
 
 class DockerMount(msgspec.Struct, rename="pascal"):
-    """A mount of a container."""
+    """A volume or bind mount of a container, parsed from the output of ``docker inspect``."""
 
     type: str
     destination: str
@@ -70,7 +70,7 @@ class _NetworkSettings(msgspec.Struct, rename="pascal"):
 
 
 class DockerContainer(msgspec.Struct, rename="pascal"):
-    """What ``inspect`` says of a container."""
+    """A Docker or podman container, parsed from the output of ``docker inspect``."""
 
     id: str
     name: str
@@ -128,7 +128,10 @@ class _Volume(msgspec.Struct, rename="pascal"):
 
 
 class ContainerEngine:
-    """Docker or podman. ``DOCKER_HOST`` can name a Docker on another computer."""
+    """A read-only wrapper of the ``docker`` or ``podman`` command, to inspect containers and read their mounts.
+
+    Docker or podman. ``DOCKER_HOST`` can name a Docker on another computer.
+    """
 
     def __init__(self, program: str) -> None:
         self.program = program

@@ -36,7 +36,10 @@ class ResendResult(NamedTuple):
 
 
 class ReceiptFolder:
-    """The receipts of all grids, each in a file of its own. The reference tells whose they are."""
+    """The folder on this computer that keeps the receipts of deposits into prepaid balances.
+
+    The receipts of all grids, each in a file of its own. The reference tells whose they are.
+    """
 
     def __init__(self, path: Path) -> None:
         self._path = path

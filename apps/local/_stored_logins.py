@@ -38,7 +38,7 @@ class _AuthFile(msgspec.Struct, rename="camel"):
 
 
 class _HelperReply(msgspec.Struct, rename="pascal"):
-    """What a credential helper of Docker prints."""
+    """The parsed output of a Docker credential helper: the user name and the secret for an image registry."""
 
     username: str = ""
     secret: str = ""

@@ -19,7 +19,7 @@ MAX_OWNER = 65_535
 
 
 class _SurveyedFile(NamedTuple):
-    """A file that a survey has found in a mount of a Docker container."""
+    """The path, size and owner of a file in a Docker container's mount, as found by a scan before the import."""
 
     path: PurePosixPath  # in the mount
     size: int  # bytes
@@ -27,12 +27,12 @@ class _SurveyedFile(NamedTuple):
 
 
 class _OutOfTime(Exception):
-    """Ends a survey."""
+    """Raised when the scan of the files in a Docker container's mount passes its deadline, to end the scan."""
 
 
 @dataclass
 class MountSurvey:
-    """What has been seen of the files in a mount."""
+    """The result of scanning a Docker container's mount before its import: total size and unusable owners."""
 
     size: int = 0  # bytes
     has_files: bool = False

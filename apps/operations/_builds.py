@@ -22,7 +22,7 @@ from .._events import Progress, Question, Step
 
 @dataclass(frozen=True)
 class BuiltImages:
-    """The outcome of the builds of a project."""
+    """The result of building a Compose project's images: the new images by service, and those to upload."""
 
     names: dict[str, str] | None = None  # as `Plan.built`
     uploads: dict[str, SavedImage] = field(default_factory=dict)  # by service
@@ -30,7 +30,7 @@ class BuiltImages:
 
 @dataclass(frozen=True)
 class ProjectBuilds:
-    """A project that has services with ``build``, and the options for them."""
+    """Builds the images of a Compose project's services that have ``build``, with the options for the builds."""
 
     project: drafts.Project
     folder: Path

@@ -172,7 +172,7 @@ def _read_names(texts: Sequence[str]) -> list[str]:
 
 @dataclass(frozen=True)
 class _UpRequest:
-    """One ``up``: its file and its options, before they are planned."""
+    """The inputs of one ``up`` (the app's file and the options), which it plans as an order or a revision."""
 
     draft: drafts.AppDefinition
     options: UpOptions

@@ -11,7 +11,7 @@ from ...client import ssh_protocol
 
 
 class _FileTooLarge(Exception):
-    """Ends the export of a file that is too large to be held."""
+    """Raised when a file that is fetched from a container is too large to hold in memory, to end the transfer."""
 
 
 def fetch_file(connection: client.SshConnection, path: str) -> tuple[tarfile.TarInfo, bytes | None]:

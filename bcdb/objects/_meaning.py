@@ -18,7 +18,7 @@ _EMPTY: tuple[object, ...] = (None, "", [], {})  # how people see a value that i
 
 
 class _Place(NamedTuple):
-    """Where an object is, within a stored one."""
+    """The position of a nested object within a stored object, while two versions of a model are compared."""
 
     key: Key
     earlier_url: str
@@ -28,7 +28,7 @@ class _Place(NamedTuple):
 
 
 class SchemaComparison:
-    """The fields with which objects were stored, beside those of the running model.
+    """Compares the fields with which objects were stored to those of the running version of their model.
 
     Attributes:
         expressions: those of the running model, and of removed fields, as these can come back while objects have data.

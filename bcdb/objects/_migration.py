@@ -38,14 +38,14 @@ _DUPLICATES = "the objects %s of %s have the same %s in different spellings; giv
 
 
 class _Record(msgspec.Struct):
-    """What the store knows about the fields of a model's objects; see `SchemaComparison`."""
+    """The stored record of a model's field definitions and removed fields, which the next migration compares."""
 
     expressions: Expressions = {}
     removed: dict[str, Key] = {}
 
 
 class Migration:
-    """Checks and indexes all objects of one model, and can take that back."""
+    """An undoable migration that checks and indexes all stored objects of a model for its running version."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout

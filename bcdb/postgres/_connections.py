@@ -55,7 +55,7 @@ logging.getLogger("psycopg").setLevel(logging.ERROR)  # it would log each retry;
 
 
 class DatabaseLostError(Unavailable):
-    """The database has been down for too long."""
+    """Raised when the PostgreSQL database has been down for too long."""
 
 
 class FailoverBackoff:

@@ -52,7 +52,7 @@ def array(values: Sequence[Any]) -> list[Any]:
 
 
 class PostgresView(View):
-    """A view over a transaction, which the caller ends."""
+    """A read-only key-value view of the tables over a PostgreSQL transaction, which the caller ends."""
 
     def __init__(self, connection: DatabaseConnection) -> None:
         self._connection: DatabaseConnection | None = connection
@@ -143,7 +143,7 @@ class PostgresView(View):
 
 
 class PostgresReader(TablesReader):
-    """A reader that searches by columns. Reads by key are the same as in every store."""
+    """A database reader that searches reservations by SQL columns, and reads by key as every backend does."""
 
     _view: PostgresView
 

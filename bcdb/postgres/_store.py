@@ -46,7 +46,7 @@ class _Discarded(Exception):
 
 
 class PostgresStore(Store):
-    """A store in a database, which other servers use as well."""
+    """The server's database of reservations on PostgreSQL, which several servers can share."""
 
     layout = LAYOUT
     drafts = False

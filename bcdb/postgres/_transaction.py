@@ -75,7 +75,10 @@ def _statements(table: str) -> tuple[str, str]:
 
 
 class ChangingView(PostgresView, WritableView):
-    """The writable view; only one server has it at a time. It buffers its writes, and flushes them before a search."""
+    """A key-value view of the PostgreSQL tables inside a write transaction.
+
+    The writable view; only one server has it at a time. It buffers its writes, and flushes them before a search.
+    """
 
     def __init__(self, connection: DatabaseConnection, outer: ChangingView | None = None) -> None:
         super().__init__(connection)
@@ -184,7 +187,7 @@ class ChangingView(PostgresView, WritableView):
 
 
 class PostgresTransaction(PostgresReader, TablesTransaction):
-    """A transaction that writes columns. Writes by key are the same as in every store."""
+    """A write transaction on PostgreSQL that fills the search columns, and writes by key as all backends do."""
 
     _view: ChangingView
 
@@ -223,7 +226,7 @@ class PostgresTransaction(PostgresReader, TablesTransaction):
 
 
 class UnconfirmedError(psycopg.OperationalError):
-    """It is not known whether a transaction was stored: its answer was lost, or the database warned."""
+    """Raised when it is unknown whether a transaction was stored: its answer was lost, or PostgreSQL warned."""
 
 
 @contextmanager

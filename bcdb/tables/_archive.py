@@ -100,7 +100,7 @@ def entries_of(view: View) -> Iterator[KeyedEntry]:
 
 
 class _ArchiveTrailer(msgspec.Struct, array_like=True, frozen=True, tag="end"):
-    """The last object: how many entries of each kind there were, and the SHA-256 of all bytes before it."""
+    """The end of a database archive: the number of entries of each kind, and the SHA-256 of all earlier bytes."""
 
     counts: dict[str, int]
     digest: bytes

@@ -39,7 +39,7 @@ _CACHE_SIZE = 4096  # keys of documents; most calls read the same users, farms a
 
 
 class DamagedKeyError(Internal):
-    """A key cannot be read: the bytes of its table are damaged."""
+    """Raised when a database key cannot be decoded, because the bytes of its table are damaged."""
 
 
 def _reads_key[T](read: Callable[[bytes], T]) -> Callable[[bytes], T]:

@@ -16,7 +16,7 @@ _log = logging.getLogger(__name__)
 
 
 class Reader:
-    """A snapshot of the store, taken when the reader was opened.
+    """A read transaction on the server's database: a snapshot, taken when the reader was opened.
 
     Use a reader and its iterators only in the thread that opened it, and in its ``with`` block. An invalid key finds
     nothing.
@@ -274,7 +274,7 @@ class Reader:
 
 
 class TablesReader(Reader):
-    """A reader over a `View`. Use `Store.read` to get one."""
+    """A read transaction on the database, implemented on ordered key-value tables. `Store.read` returns one."""
 
     def __init__(self, view: View) -> None:
         self._view = view

@@ -19,14 +19,14 @@ _SEQUENCE_OFFSET = MAXIMUM_NUMBER + 1
 
 
 class ChangedReservations(NamedTuple):
-    """The reservations that changed since a commit."""
+    """The ids of the reservations that changed since a given database commit."""
 
     commit: int  # the number of the last commit, to ask with next time
     ids: frozenset[int] | None  # None if the store does not know them any more: any reservation may have changed
 
 
 class NewHistoryEntries(NamedTuple):
-    """The history entries since a commit."""
+    """The entries that were added to the histories of reservations since a given database commit."""
 
     commit: int  # the number of the last commit, to ask with next time
     entries: list[tuple[int, bytes]] | None  # ``(reservation id, entry)``, in order; None if they are not known

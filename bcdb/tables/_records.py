@@ -80,7 +80,7 @@ class Record(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Document(msgspec.Struct, frozen=True, array_like=True):
-    """A document of a collection, with its unique values and its shared values by index name."""
+    """A stored document of a collection: its bytes, and its values for unique and non-unique indexes by name."""
 
     body: bytes
     unique: dict[str, Key] = {}
@@ -98,7 +98,7 @@ class SignatureUse(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Filter(msgspec.Struct, frozen=True):
-    """Selects reservations in the store. Fields with their default do not filter."""
+    """The criteria of a search for reservations in the database. Fields with their default do not filter."""
 
     node_id: str = ""  # keeps those with a workload on this node
     states: tuple[int, ...] = ()  # keeps those in one of these states (numbers of the next action)
@@ -122,7 +122,7 @@ class PrefetchHint(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Statistics(msgspec.Struct, frozen=True):
-    """The statistics of a store. Collecting them scans all documents."""
+    """The counts of a database's reservations and documents, and its size. Collecting them scans all documents."""
 
     layout: int  # the version of the stored layout
     reservations: Mapping[int, int]  # how many reservations there are, by state number; states without any are absent
@@ -219,7 +219,7 @@ class StoreMetrics(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class UpgradeResult(msgspec.Struct, frozen=True):
-    """The layout of a store before it was upgraded, or 0 if there was no store, and after."""
+    """The result of a database upgrade: the layout version before (0 if there was no database) and after."""
 
     before: int
     after: int

@@ -21,7 +21,10 @@ ENDED = "this reader has ended or its store is closed; read inside its `with` bl
 
 
 class View(ABC):
-    """A snapshot of the tables. Its methods raise `Unavailable` after it has ended, or if the disk fails."""
+    """The interface for reading the database's ordered key-value tables, whichever backend holds them.
+
+    A snapshot of the tables. Its methods raise `Unavailable` after it has ended, or if the disk fails.
+    """
 
     @abstractmethod
     def get(self, table: str, key: bytes) -> bytes | None:
@@ -52,7 +55,7 @@ class View(ABC):
 
 
 class WritableView(View):
-    """A view that can write, and sees its own writes. It can also write during a `scan`."""
+    """A view of the database's key-value tables that can write, even during a `scan`, and sees its own writes."""
 
     @abstractmethod
     def put(self, table: str, key: bytes, value: bytes = b"") -> None:
@@ -69,7 +72,7 @@ class WritableView(View):
 
 
 class DraftView(WritableView):
-    """An in-memory overlay: it reads through to another view, and keeps its own writes."""
+    """An in-memory overlay on the database's tables: it reads through to another view, and keeps its writes."""
 
     def __init__(self, stored: View) -> None:
         self._stored = stored

@@ -48,7 +48,7 @@ def origin_name(number: int) -> str:
 
 
 class WriteRequest[T]:
-    """A waiting change, with its origin for the log. Its future has the result after the commit."""
+    """A queued database write, with its origin for the log, and a future for its result after the commit."""
 
     def __init__(self, change: Change[T], origin: int = 0, expected: PrefetchHint | None = None) -> None:
         self.origin = origin
@@ -90,7 +90,7 @@ class WriteRequest[T]:
 
 
 class Batch:
-    """The changes of one commit. Iterating also takes the changes that are submitted meanwhile."""
+    """The database writes that share one commit. Iterating also takes those that are submitted meanwhile."""
 
     def __init__(self, first: WriteRequest[Any], take: Callable[[], WriteRequest[Any] | None] = lambda: None) -> None:
         self.jobs = [first]  # the changes taken so far
@@ -142,7 +142,7 @@ class Committer(ABC):
 
 
 class Writer:
-    """The one writer of a store.
+    """The single thread that runs all writes to a database, and commits them in batches.
 
     Takes changes from any thread, and runs them in their order. All waiting changes share a commit.
     """

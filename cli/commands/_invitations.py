@@ -72,7 +72,7 @@ def _choose_farms(session: Session, farm: str) -> list[FarmEntry]:
 
 
 class AcceptedInvitation(NamedTuple):
-    """How a user logs in after accepting an invitation."""
+    """The server address, user and key with which somebody logs in after accepting an invitation to a grid."""
 
     address: str
     user: str

@@ -52,7 +52,7 @@ To be the operator, log in there with a secret:
 
 
 class DemoOrder(NamedTuple):
-    """A reservation of the demo."""
+    """The script for one sample reservation in the dashboard's demo: who orders what, and how far it has got."""
 
     ago: float  # how many hours ago it was registered
     title: str  # what it is for
@@ -67,7 +67,9 @@ class DemoOrder(NamedTuple):
 
 
 class DemoGrid:
-    """The grid of ``demo.toml``, on a store in memory. At the start, its clock runs through the past month.
+    """The simulated grid behind the dashboard's demo, with made-up users, nodes and reservations.
+
+    The grid of ``demo.toml``, on a store in memory. At the start, its clock runs through the past month.
 
     Arguments:
         address: where the dashboard is served.

@@ -49,7 +49,7 @@ type LogIn = Callable[[str | None, signing.Key | None], Manager]
 
 
 class DemoServer:
-    """A server in another process, where everybody logs in with a key."""
+    """The workload manager server that the demo starts in another process, where everybody logs in with a key."""
 
     def __init__(self, folder: Path, timeout: float) -> None:
         self._folder = folder
@@ -94,7 +94,7 @@ class DemoServer:
 
 
 class DemoUser(NamedTuple):
-    """A user in the phonebook, with the handle or client for their calls."""
+    """A made-up user of the demo, with a phonebook id, a key, and the handle or client for that user's calls."""
 
     name: str
     tid: int

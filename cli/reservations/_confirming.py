@@ -44,7 +44,10 @@ Extension = Annotated[int, Option(metavar="N", min=0, help=EXTENSION)]
 
 
 class ExpectedPayment(NamedTuple):
-    """The options ``--until``, ``--amount`` and ``--extension``, as typed; empty or 0 if not given."""
+    """The price and the end date that a signer expects, to be compared with the real ones before signing.
+
+    The options ``--until``, ``--amount`` and ``--extension``, as typed; empty or 0 if not given.
+    """
 
     until: str = ""
     amount: str = ""
@@ -52,7 +55,7 @@ class ExpectedPayment(NamedTuple):
 
 
 class SigningSubject(NamedTuple):
-    """What is signed: the reservation itself, or an extension request."""
+    """The end date and the payments that a signer agrees to, for a reservation or for an extension request."""
 
     number: int  # of the request; 0 for the reservation itself
     until: int

@@ -29,7 +29,7 @@ STATES = {"credit": "on credit"}
 
 @dataclass(kw_only=True)
 class _DerivedPayment:
-    """A payment that the server does not report, with the fields of one that it does."""
+    """A payment that is derived from a price for display, with the fields of those that the server reports."""
 
     farm_id: int
     farmer_tid: int

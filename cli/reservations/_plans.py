@@ -19,7 +19,7 @@ from ._waiting import say_warning
 
 
 class PlanPrinter:
-    """Prints plans for the user with a threebot id.
+    """Prints the plans of operations on apps for one user: what each does, what it costs, and who must sign.
 
     Attributes:
         document: what ``--json`` prints of them at the end.

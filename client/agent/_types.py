@@ -30,7 +30,10 @@ Changes = Sequence[tuple[Workload | None, Workload]]
 
 
 class InProgress(Exception):
-    """Raised by `deploy`, `change` or `delete` to be called again in the next round. The customer sees the text."""
+    """Raised by a node agent's callback whose work is not finished yet.
+
+    Raised by `deploy`, `change` or `delete` to be called again in the next round. The customer sees the text.
+    """
 
 
 class AwaitsUpload(InProgress):
@@ -38,15 +41,18 @@ class AwaitsUpload(InProgress):
 
 
 class Late(InProgress):
-    """Raised by `change` for a new version that has missed its time, but must not be rolled back for that."""
+    """Raised by the ``change`` callback when a workload's update is overdue, but must not be rolled back."""
 
 
 class NotRunning(InProgress):
-    """Raised by `deploy` while it brings back a workload that is known to be down."""
+    """Raised by a node agent's ``deploy`` callback while it restarts a workload that is known to be down."""
 
 
 class StartFailed(RuntimeError):
-    """Raised by `change` for a failed version that has nothing to go back to. It is retried, as a new workload is."""
+    """Raised when a workload's new version fails, and there is no earlier version to roll back to.
+
+    Raised by `change` for a failed version that has nothing to go back to. It is retried, as a new workload is.
+    """
 
 
 class WorkloadPhase(Enum):
@@ -77,7 +83,7 @@ class Round:
 
 @dataclass(frozen=True, slots=True)
 class Callbacks:
-    """The callbacks that an agent was given (``docs/reference/client.md``)."""
+    """The functions that a node agent calls to deploy and manage workloads (``docs/reference/client.md``)."""
 
     deploy: Callable[[Workload], object]
     delete: Callable[[Workload], object]

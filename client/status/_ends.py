@@ -10,7 +10,7 @@ from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_
 
 
 class EndKind(Enum):
-    """What ends next, or has stopped already."""
+    """The stage of an app's expiry: still ahead, only its gateway, partly or fully expired, or suspended."""
 
     AHEAD = auto()  # nothing has expired
     GATEWAY = auto()  # only its gateway ends next, or has expired; no data is at stake
@@ -20,7 +20,7 @@ class EndKind(Enum):
 
 
 class AppEnd(NamedTuple):
-    """The end of an app, with its Unix times."""
+    """The Unix times of an app's expiry: until when it is paid, when it stops, and when its data is deleted."""
 
     kind: EndKind
     paid_until: int

@@ -21,7 +21,7 @@ _CAUSES = {
 
 
 class ExplainedExit(NamedTuple):
-    """An exit, as customers read it."""
+    """The time and the exit code of a service's program, with the cause in words for the customer."""
 
     time: int
     code: int | None
@@ -34,7 +34,7 @@ class ExplainedExit(NamedTuple):
 
 
 class Uptime(NamedTuple):
-    """How steadily a service runs."""
+    """A summary of how steadily a service runs: its start time, restart count and recent exits."""
 
     started: int | None = None  # None unless it is known to run
     restarts: int | None = None  # None if its node does not say, or the reader may not know

@@ -20,7 +20,7 @@ def is_incoming(reservation: Reservation, status: Status) -> bool:
 
 @dataclass(frozen=True)
 class AppLabel:
-    """The words for a reservation. It prints as ``app choir``, or as ``reservation 7``."""
+    """The name of a reservation in messages to people, printed as ``app choir`` or as ``reservation 7``."""
 
     id: int
     name: str = ""

@@ -23,7 +23,7 @@ _MAX_PATH_LENGTH = 200
 
 
 class PreUpdateSnapshot(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The snapshot from before the update of a service. It is the field ``backup`` of that service's result."""
+    """The backup snapshot taken before a service's update, as the field ``backup`` of its result names it."""
 
     snapshot_id: Annotated[str, msgspec.Meta(pattern=r"\A[0-9a-f]{64}\Z")]
     time: Annotated[int, msgspec.Meta(gt=0, lt=2**32)]
@@ -32,7 +32,7 @@ class PreUpdateSnapshot(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class UpdateReport(msgspec.Struct, omit_defaults=True):
-    """What the ``data_json`` of a service's result says of an update that has not succeeded."""
+    """A node's report on a service's update that has not succeeded, parsed from the result's ``data_json``."""
 
     backup: PreUpdateSnapshot | None = None
     is_on_trial: bool = msgspec.field(default=False, name=ON_TRIAL)
@@ -41,7 +41,10 @@ class UpdateReport(msgspec.Struct, omit_defaults=True):
 
 
 class UpdateAdvice(NamedTuple):
-    """What a customer reads of an update that has failed or is late. It has nothing that a service has printed."""
+    """The sentences and commands that advise the customer about a service's failed or late update.
+
+    What a customer reads of an update that has failed or is late. It has nothing that a service has printed.
+    """
 
     sentences: list[str]
     commands: dict[str, str]  # without the name of the program, each with its purpose

@@ -35,7 +35,7 @@ _BALANCE_BYTES = 400
 
 
 class _BalanceCall(EntryCall):
-    """The base of the calls that show balances."""
+    """The base of the actors whose calls show prepaid balances."""
 
     def _may_read(self, key: BalanceKey) -> bool:
         if self._caller.role is Role.user:

@@ -56,7 +56,7 @@ def _make_placeholder() -> str:
 
 
 class _InvitationCall(EntryCall):
-    """The base of the calls, which all answer with the invited user."""
+    """The base of the actors for the calls about invitations, which all answer with the invited user."""
 
     _service = "phonebook"
     _blocks = {"out": _REPLY}  # noqa: RUF012 - as the base has it

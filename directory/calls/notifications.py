@@ -16,7 +16,7 @@ _RESEND_INTERVAL = 600  # seconds after which setting the same address resends i
 
 
 class _NotificationCall(EntryCall):
-    """The base of the calls that have the same reply."""
+    """The base of the actors that get or set a user's notification preferences, which have the same reply."""
 
     _service = "phonebook"
     _blocks = {  # noqa: RUF012 - as the base has it

@@ -11,7 +11,7 @@ from .._identity import rank_namesake
 
 @dataclass(frozen=True)
 class AppName:
-    """The name of an app that is never read as an id, such as that of a folder."""
+    """Marks a string, such as a folder's name, as the name of an app, so that it is never read as an id."""
 
     name: str
 

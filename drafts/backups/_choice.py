@@ -22,7 +22,7 @@ from ._store import BackupStore, find_store, find_store_of
 
 
 class PendingRepositoryLogin(NamedTuple):
-    """A repository whose login its store has to get, before the app's order or revision is signed."""
+    """A restic repository whose login must be added to a backup server before an order or revision is signed."""
 
     store: BackupStore
     repository: Repository

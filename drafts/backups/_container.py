@@ -40,7 +40,10 @@ Seal = Callable[[str], str]
 
 @dataclass(frozen=True)
 class BackupConfig:
-    """How an app is backed up. What is None, 0 or empty stays as it is, or gets its default."""
+    """The resolved settings for an app's backup container: restic repository, interval, retention and limits.
+
+    How an app is backed up. What is None, 0 or empty stays as it is, or gets its default.
+    """
 
     repository: Repository | None = None
     every: int = 0  # seconds

@@ -34,7 +34,7 @@ _MIB_PER_GIB = 1024
 
 
 class SnapshotContents(NamedTuple):
-    """The volumes and folders that a snapshot has."""
+    """The description of which volumes and folders a backup snapshot has, to compare with an app's own."""
 
     version: Version | None  # None if the server no longer has it
     kept: KeptSizes

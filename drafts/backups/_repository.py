@@ -36,7 +36,10 @@ _MAX_STEM = 40
 
 
 class Credentials(NamedTuple):
-    """The two secrets of a repository. The farmer of a store learns only the second."""
+    """The encryption password and the login password of a restic repository with an app's backups.
+
+    The two secrets of a repository. The farmer of a store learns only the second.
+    """
 
     password: str  # which encrypts it
     login: str  # its password at a store
@@ -67,7 +70,7 @@ class Repository:
 
 @dataclass(frozen=True)
 class BackupDestination:
-    """A store, a REST server or an S3 bucket. It has a repository for each reservation."""
+    """Where backups go: a backup store, restic REST server or S3 bucket, with a repository per reservation."""
 
     url: str
     login: Mapping[str, str] = field(default_factory=dict, repr=False)  # restic's variables

@@ -18,7 +18,7 @@ from ._store import list_stores
 
 
 class RestorePoint(NamedTuple):
-    """A snapshot that can be restored."""
+    """A backup snapshot of an app that can be restored, with the URL of its restic repository."""
 
     snapshot: StatusSnapshot
     url: str  # of its repository

@@ -68,7 +68,7 @@ class BuildJob(NamedTuple):
 
 
 class BuiltImage(NamedTuple):
-    """An image on this computer."""
+    """A built container image on this computer: its name, working folder, ``VOLUME`` folders and architecture."""
 
     name: str
     workdir: str
@@ -77,7 +77,10 @@ class BuiltImage(NamedTuple):
 
 
 class Builder:
-    """The first of docker and podman that works on this computer, or the one that `BUILDER` names."""
+    """Builds, pushes and saves container images by running the customer's docker or podman.
+
+    The first of docker and podman that works on this computer, or the one that `BUILDER` names.
+    """
 
     def __init__(self) -> None:
         # A build gets no key and no passphrase.

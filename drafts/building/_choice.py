@@ -36,7 +36,7 @@ UPLOAD_FEATURES = frozenset({UPLOAD_FEATURE, "ssh"})
 
 
 class BuildTarget(NamedTuple):
-    """The node of an app, and the images that it runs."""
+    """The node for which an app's container images are built, with the images that the app runs there now."""
 
     node: FoundNode
     images: Mapping[str, str]  # by service, in lower case
@@ -71,7 +71,9 @@ def expects_uploads(project: Project) -> bool:
 
 
 class BuildPlan:
-    """What becomes of the services with ``build`` of a project in a folder. It builds nothing itself.
+    """Decides for each Compose service with ``build`` whether its image is built, pulled or kept.
+
+    What becomes of the services with ``build`` of a project in a folder. It builds nothing itself.
 
     With ``build``, all are built. With ``pull``, unchanged code is built again, for newer base images.
 

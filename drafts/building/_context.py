@@ -36,7 +36,7 @@ _MODE_BITS = 0o755  # the others depend on the umask of a clone
 
 
 class BuildSnapshot(NamedTuple):
-    """A copy of the files of a build, which no edit reaches."""
+    """A copy of an image's build context and Dockerfile, which edits during the build cannot change."""
 
     folder: Path
     dockerfile: Path

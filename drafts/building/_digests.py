@@ -21,7 +21,10 @@ _Known = dict[str, tuple[int, tuple[int, int, int], str]]
 
 
 class DigestCache:
-    """The digests of the files in one project's folder. Call `save` at the end."""
+    """A cache on disk of the content hashes of a Compose project's files, so that unchanged ones are not read.
+
+    The digests of the files in one project's folder. Call `save` at the end.
+    """
 
     def __init__(self, folder: Folder, detector: KeyDetector) -> None:
         self._folder = folder

@@ -28,7 +28,7 @@ _COMPRESSION_LEVEL = 1  # higher ones are slower than a LAN, and most large file
 
 @dataclass(frozen=True)
 class PackedFolder:
-    """The files of one mount, ready for their upload."""
+    """The local files of one bind mount, indexed and ready for their upload to a volume on the node."""
 
     service: str
     target: str

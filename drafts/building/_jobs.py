@@ -14,7 +14,7 @@ from ._saved import SavedImage
 
 
 class ReadyImage(NamedTuple):
-    """An image at its registry, or one that is ready for its upload."""
+    """The result of a build job: a container image that is at its registry, or saved for upload to a node."""
 
     address: str
     remarks: list[str]  # notes for the customer

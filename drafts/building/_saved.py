@@ -40,7 +40,7 @@ class Layers(Protocol):
 
 
 class SavedImage:
-    """An image that is ready for its upload.
+    """A container image that is exported from docker or podman, and ready for its upload to a node.
 
     Attributes:
         manifest: lists its blobs, uncompressed.

@@ -39,7 +39,7 @@ Kind = Literal["file", "folder", "missing"]
 
 
 class LocalFile(NamedTuple):
-    """A file of the project, without its content."""
+    """The name, size, mode and timestamps of a file in a Compose project's folder, without the content."""
 
     name: str
     size: int
@@ -48,7 +48,7 @@ class LocalFile(NamedTuple):
 
 
 class FolderListing(NamedTuple):
-    """What is in a folder and below it, by the paths relative to it."""
+    """The recursive listing of a folder in a Compose project: its files and empty folders, by relative path."""
 
     files: dict[str, LocalFile]
     empty_folders: list[str]
@@ -277,7 +277,7 @@ def _describe(name: str, status: os.stat_result) -> LocalFile:
 
 
 class _MemoryFolder(Folder):
-    """The files of a project that a program gives as values."""
+    """The folder of a Compose project whose files are held in memory, as a calling program has given them."""
 
     def __init__(self, files: Mapping[str, bytes]) -> None:
         super().__init__()

@@ -24,7 +24,10 @@ PROJECT_NAME = "COMPOSE_PROJECT_NAME"
 
 
 class VariableAdvice(NamedTuple):
-    """The ends of the messages that depend on where variables come from. The defaults are for a terminal."""
+    """The phrases that tell the customer how to set a Compose file's variables or profiles, for error messages.
+
+    The ends of the messages that depend on where variables come from. The defaults are for a terminal.
+    """
 
     set_variable: str = SET_VARIABLE
     is_unset: str = "is not set, neither in .env nor in the shell"
@@ -32,7 +35,7 @@ class VariableAdvice(NamedTuple):
 
 
 class LimitExceeded(Exception):
-    """A Compose file is past a limit, which aborts its reading. Its argument is the `Problem`."""
+    """Raised when a Compose file passes a limit on size or count, to stop reading. Its argument is a `Problem`."""
 
 
 def read_switch(text: str) -> bool | None:
@@ -41,7 +44,9 @@ def read_switch(text: str) -> bool | None:
 
 
 class ComposeReader:
-    """The state while one Compose file is read. Values are interpolated on demand, so unused variables are not needed.
+    """Reads typed values from one Compose file, interpolates their variables, and collects errors and notes.
+
+    The state while one Compose file is read. Values are interpolated on demand, so unused variables are not needed.
 
     Attributes:
         project: what was read so far.

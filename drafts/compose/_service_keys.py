@@ -116,7 +116,7 @@ def _split_command(text: str) -> list[str]:
 
 
 class _ServiceKeyReader:
-    """Reads the keys of one service, each by the method of its name."""
+    """Parses the keys of one service in a Compose file, such as ``command``, each by the method of its name."""
 
     def __init__(self, reader: ComposeReader, service: Service) -> None:
         self._reader = reader

@@ -33,7 +33,7 @@ class RegistryLogins:
 
 
 class StoredLogins:
-    """Looks up each image's stored login once, and remembers why one cannot be used."""
+    """A cache of the stored registry login for each container image, and of why a login cannot be used."""
 
     def __init__(self, logins: RegistryLogins) -> None:
         self._logins = logins
@@ -51,7 +51,7 @@ class StoredLogins:
 
 
 class ImageCheckResult(NamedTuple):
-    """The result of `check_images`."""
+    """The result of checking container images at their registries: the logins to send, notes and errors."""
 
     logins: dict[int, RegistryLogin]  # those to send, by container index
     remarks: list[str]
@@ -120,7 +120,10 @@ def _try_stored_logins(
 
 
 class ImageSettings:
-    """Looks up the settings of containers' images, each once. Registries are only contacted if ``asks``."""
+    """A cached look-up of the ports and the ``VOLUME`` folders that container images declare.
+
+    Looks up the settings of containers' images, each once. Registries are only contacted if ``asks``.
+    """
 
     def __init__(
         self, manager: Manager, logins: RegistryLogins, *, asks: bool, saved: Mapping[str, SavedImage] | None = None

@@ -23,7 +23,7 @@ RESPONSE_TIMEOUT = 10.0
 
 
 class ImageQuery(NamedTuple):
-    """An image by its full address, and the login to ask with."""
+    """A request to look up a container image at its registry: the full address, and the login to ask with."""
 
     image: str
     login: RegistryLogin | None = None
@@ -31,7 +31,10 @@ class ImageQuery(NamedTuple):
 
 
 class RegistryResponse(NamedTuple):
-    """A registry's answer. Most registries also say ``denied`` for a repository that does not exist."""
+    """The result of looking up an image at its registry: found, missing or denied, with platforms and ports.
+
+    A registry's answer. Most registries also say ``denied`` for a repository that does not exist.
+    """
 
     outcome: Literal["found", "missing", "denied"]
     platforms: frozenset[str] = frozenset()  # for Linux; empty if they are not known

@@ -92,7 +92,7 @@ def read_written_options(
 
 
 class _Reader:
-    """Reads the options of one workload."""
+    """Parses the Compose-style options of one workload in an order file, and collects their errors."""
 
     def __init__(self, variables: Mapping[str, str], read_file: ReadFile) -> None:
         self._variables = variables

@@ -20,7 +20,7 @@ _SSH_KEY = re.compile(r"(ssh|ecdsa|sk)-\S+ [A-Za-z0-9+/=]+( |$)")
 
 
 class WorkloadGroup(NamedTuple):
-    """Workloads that have to be on one node."""
+    """The resources and features needed by a group of workloads that have to be placed on the same node."""
 
     resources: Resources  # without the disks below
     needs: frozenset[str]  # what the node has to offer, as in `OFFERS`
@@ -30,7 +30,7 @@ class WorkloadGroup(NamedTuple):
 
 @dataclass(kw_only=True)
 class ContainerRequirements:
-    """A container with its volumes."""
+    """One container that a customer asks for without a file: its image, cores, memory, variables and volumes."""
 
     image: str = ""  # its full address; an empty one stands for any
     cpu: float = 1  # cores

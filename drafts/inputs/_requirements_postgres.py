@@ -13,7 +13,7 @@ _HEALTHCHECK = {"test": ["CMD", "pg_isready", "-h", "127.0.0.1", "-U", _USER], "
 
 @dataclass(frozen=True)
 class Postgres:
-    """A PostgreSQL with one user and one database."""
+    """The template for a PostgreSQL container, with one user and one database, that is added to an order."""
 
     IMAGE = "postgres:17"  # a tag without the major version would one day lead to one that cannot read the rows
 

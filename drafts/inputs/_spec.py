@@ -37,7 +37,7 @@ class LocalInput(NamedTuple):
 
 @dataclass(frozen=True)
 class WorkloadSpec:
-    """A container, a volume, a 0-db, a network or a Kubernetes machine.
+    """One workload as the customer described it: a container, volume, 0-db, network or Kubernetes machine.
 
     Attributes:
         kind: its list in a reservation, such as ``containers``.

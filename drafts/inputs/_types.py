@@ -15,7 +15,7 @@ type Fields = dict[str, Any]
 
 
 class DeviceFields(TypedDict):
-    """An entry of the list ``devices``."""
+    """An entry of ``devices`` in a reservation's signed JSON: a customer's device that is a WireGuard peer."""
 
     name: str
     public_key: str
@@ -23,7 +23,7 @@ class DeviceFields(TypedDict):
 
 
 class PriceFields(TypedDict):
-    """An entry of the list ``prices``."""
+    """An entry of ``prices`` in a reservation's signed JSON: one farm's amount, currency and account."""
 
     farm: int
     amount: str
@@ -32,7 +32,7 @@ class PriceFields(TypedDict):
 
 
 class _ExtraFields(HeadingFields, total=False):
-    """The fields that a revision writes beside those of the model, except for its options.
+    """The dictionary type for the keys of a revision's JSON that the reservation model lacks, except options.
 
     An edit writes all of them anew but the name. It copies the fields that are not listed here, such as ``grace``.
     """
@@ -54,13 +54,16 @@ class _ExtraFields(HeadingFields, total=False):
 
 
 class SignedFields(DataFields, _ExtraFields):
-    """The content of a signed text. It leaves out the lists beside the model that are empty."""
+    """The dictionary type for the signed JSON of a reservation or a revision.
+
+    The content of a signed text. It leaves out the lists beside the model that are empty.
+    """
 
     options: NotRequired[list[ListedOptions]]
 
 
 class RevisionFields(DataFields, _ExtraFields):
-    """The data of a revision while it is being written."""
+    """The dictionary type for the data of a reservation's next revision, while it is being written."""
 
     options: list[ListedOptions]
 

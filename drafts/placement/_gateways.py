@@ -21,7 +21,7 @@ _PATH = "gateway"  # the path of errors about the requested gateway
 
 
 class GatewayRank(NamedTuple):
-    """Sorts the gateways that a network does not have yet, the best first."""
+    """The sort key for the gateway nodes that could be added to a network, with the best first."""
 
     is_behind_nat: bool
     is_offline: bool
@@ -31,7 +31,9 @@ class GatewayRank(NamedTuple):
 
 
 class Gateways:
-    """The gateways for a network over some nodes. ``requested`` is as `Requirements.gateway`.
+    """Chooses the gateway nodes of a network: those that serve its public names, and the hub for NAT.
+
+    The gateways for a network over some nodes. ``requested`` is as `Requirements.gateway`.
 
     If the network exists and cannot get another node, ``fixed`` describes it and the workaround, for messages.
 

@@ -19,7 +19,7 @@ Apps = Iterable[tuple[Reservation, Status]]
 
 
 class PlacedService(NamedTuple):
-    """A service on its node."""
+    """A service of a customer's app with its node and options, to check shared networks and open ports."""
 
     node_id: str
     options: WorkloadOptions

@@ -50,7 +50,7 @@ class Network(NamedTuple):
 
 
 class _Peer(NamedTuple):
-    """A member of the network: a node, or a customer's device."""
+    """A peer of a planned WireGuard network, with its subnet and keys: a node, or a customer's device."""
 
     node_id: str  # empty for the customer's computer
     subnet: IPv4Network

@@ -25,7 +25,7 @@ _FIXED_NETWORK = "the networks of this file; add it there, or leave out networks
 
 
 class PlacedOrder(NamedTuple):
-    """The data of a `Spec` with its nodes, its network and its public names."""
+    """The data of an order after scheduling, with its nodes, WireGuard network and public host names filled in."""
 
     data: Fields
     access: str  # the WireGuard configuration of the customer's computer; empty if it is not in a new network

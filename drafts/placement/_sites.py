@@ -29,7 +29,7 @@ _MAX_LISTED = 8
 
 
 class SiteDefaults(NamedTuple):
-    """The defaults for the name and the port of a site."""
+    """The defaults for the public host name and the container port under which a gateway publishes a service."""
 
     name: str  # of the reservation
     ports_of: PortsOf = lambda _: ()
@@ -44,7 +44,7 @@ class DnsRecord(NamedTuple):
 
 
 class NetworkRoute(NamedTuple):
-    """How a new network over some nodes would be reached."""
+    """A preview of how the internet would reach a new network: through which gateways, and under which domain."""
 
     gateways: list[str]  # their node ids
     names: list[str]  # the gateway of each name

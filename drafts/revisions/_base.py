@@ -30,7 +30,7 @@ from ._entries import ContainerEntry, TypedEntry, VolumeEntry, list_uploads
 
 
 class Customer(NamedTuple):
-    """The user who orders and signs."""
+    """The threebot id and the signing key of the user who orders and signs reservations."""
 
     tid: int
     key: Key
@@ -50,7 +50,7 @@ def data_in(manager: Manager, text: str) -> Data:
 
 @dataclass(frozen=True)
 class Version:
-    """The signed JSON of one revision, as plain data with all defaults."""
+    """One revision of a reservation: its signed JSON, and the same parsed into plain data with all defaults."""
 
     number: int
     text: str

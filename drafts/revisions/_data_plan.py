@@ -45,7 +45,7 @@ Inspected = Mapping[int, Collection[str]]
 
 
 class DataChange(NamedTuple):
-    """What becomes of the data in one folder of a container.
+    """A record of how a revision moves, hides or deletes the data in one folder of a container.
 
     It is ``unmounted`` if the revision takes its volume away, and ``abandoned`` if the new image looks elsewhere. Both
     leave it out of sight. It is ``at risk`` if it is not known where the new image looks, or whether the app writes to

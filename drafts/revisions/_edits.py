@@ -58,7 +58,7 @@ class Edit:
 
 @dataclass
 class Edits:
-    """The changes to a reservation, by workload id."""
+    """The changes to containers and volume sizes, by workload id, from which a revision is made without a file."""
 
     containers: dict[int, Edit] = field(default_factory=dict)
     sizes: dict[int, int] = field(default_factory=dict)  # of volumes, in GiB

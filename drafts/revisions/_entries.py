@@ -10,7 +10,10 @@ from ..sealing._secret_digests import Entry
 
 
 class TypedEntry[Workload: ContainerFields | VolumeFields](Entry):
-    """An `Entry` whose keys are checked. `Entry` itself takes any dictionaries, as programs pass their own."""
+    """A container or a volume of a reservation with its options, as a pair of typed dictionaries.
+
+    An `Entry` whose keys are checked. `Entry` itself takes any dictionaries, as programs pass their own.
+    """
 
     fields: Workload  # type: ignore[assignment]
     options: OptionFields  # type: ignore[assignment]

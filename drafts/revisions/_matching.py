@@ -32,7 +32,7 @@ type _Volume = WrittenVolume | VolumeFields
 
 
 class _Traits(NamedTuple):
-    """What a container or a volume is recognised by when a file is compared with what runs."""
+    """The names, id, addresses and image by which a container or volume in a file is matched to a running one."""
 
     names: list[str]  # in lower case: its name, and others that it may have had
     workload_id: int | None
@@ -56,7 +56,9 @@ _CRITERIA: Sequence[Callable[[_Traits, _Traits], bool]] = (
 
 
 class RevisionMatch:
-    """A spec, matched to a running reservation. ``model`` is its data with the defaults of a new reservation.
+    """Matches the workloads in an app's file to the running ones, and carries over ids, nodes and addresses.
+
+    A spec, matched to a running reservation. ``model`` is its data with the defaults of a new reservation.
 
     Containers are matched by name, then by address, then by an explicit id; volumes by name, then by an explicit id.
     A workload with none of these is matched only if there is one candidate. The order in the file never matters.

@@ -35,7 +35,7 @@ NOT_OWN = as_warning(
 
 
 class RevisionText(NamedTuple):
-    """What the signatures of a revision cover."""
+    """The number and the JSON of a reservation's revision, which its signatures cover."""
 
     number: int
     text: str

@@ -25,7 +25,7 @@ _FIXED_NETWORK = (
 
 
 class RemovedNames(NamedTuple):
-    """The whole host names that a revision takes away."""
+    """The fully qualified public host names that an app no longer has after a revision."""
 
     names: frozenset[str] = frozenset()
     unasked: frozenset[str] = frozenset()  # those that the file's list lacks, but that a flag or a form may have added

@@ -14,7 +14,7 @@ from ..inputs._types import Fields
 
 
 class Sealer:
-    """Seals what a `Spec` has in plain text, once its workloads have their nodes.
+    """Encrypts the plain-text secrets of an order for the nodes of its workloads, once these are chosen.
 
     Attributes:
         problems: an error for each secret whose node has no known key.

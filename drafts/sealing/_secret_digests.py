@@ -33,7 +33,7 @@ _WITHOUT = "without."
 
 
 class Entry(NamedTuple):
-    """A workload of a signed text with its options, as plain dictionaries."""
+    """One workload from a reservation's signed JSON: its fields and its options, as two plain dictionaries."""
 
     fields: dict[str, Any]  # those of the model
     options: dict[str, Any]

@@ -28,7 +28,7 @@ _decode = msgspec.msgpack.Decoder(list[int]).decode
 
 
 class NetworkClaim(msgspec.Struct, frozen=True, gc=False):
-    """The name of a customer's network on a node, or a port there."""
+    """A claim of a customer's network on a node: to its network name, or to a WireGuard port."""
 
     key: str  # of its document
     node_id: str

@@ -21,7 +21,7 @@ DEPOSIT_MONTHS = "prepaid_months"
 
 
 class Balance(msgspec.Struct, frozen=True, array_like=True):
-    """What a farmer holds for a customer. It exists from the first deposit on."""
+    """The prepaid money that a farmer holds for a customer. The record exists from the first deposit on."""
 
     key: BalanceKey
     amount: Decimal = Decimal(0)

@@ -50,7 +50,7 @@ class Forecast(NamedTuple):
 
 
 class _Priority(IntEnum):
-    """Which apps a balance pays first."""
+    """The rank of an app in the order in which a prepaid balance pays for renewals."""
 
     SIGNED = 0  # the customer has signed for its renewals
     DEFAULT = 1

@@ -87,7 +87,7 @@ class ReservationChange(ChangingCall):
 
 
 class _Change(msgspec.Struct):
-    """A revision that was read and verified."""
+    """A submitted revision of a reservation, parsed and verified, and ready to be stored or previewed."""
 
     context: Context
     reservation_id: int

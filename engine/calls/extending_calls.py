@@ -11,7 +11,7 @@ from ..transactions._signing import SigningCall
 
 
 class _AnsweringCall(SigningCall):
-    """The base of the calls whose signatures name an extension."""
+    """The base of the actors that take signatures to request, approve, confirm or decline an extension."""
 
     _blocks = {  # noqa: RUF012 - as the base has it
         **SigningCall._blocks,  # noqa: SLF001 - of its base

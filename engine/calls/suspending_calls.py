@@ -15,7 +15,7 @@ from ..transactions._reporting import StateCall, stored_line
 
 
 class _SuspendingCall(StateCall):
-    """The base of the calls, which a farmer signs, and the operator need not sign."""
+    """The base of the actors that suspend or resume a reservation; a farmer signs, and the operator need not."""
 
     _access = Access.anybody
 

@@ -30,7 +30,7 @@ Month = tuple[int, int]
 
 
 class MonthTotal(NamedTuple):
-    """The sum of some postings of one farm and month."""
+    """The sum of one farm's ledger postings in a month, for one farmer, currency and column."""
 
     farmer_tid: int
     currency: str
@@ -76,7 +76,7 @@ def add_to_month(transaction: Transaction, collection: str, posting: Posting, ti
 
 
 class MonthSums:
-    """Adds up postings in memory, to check the stored sums."""
+    """Adds up the ledger postings of farms by month in memory, to check the stored sums."""
 
     def __init__(self) -> None:
         self._sums = defaultdict[tuple[str, int, str, str], Decimal](Decimal)
@@ -99,7 +99,7 @@ class MonthSums:
 
 
 class FarmLedger(NamedTuple):
-    """Reads the part of the ledger that one farm has."""
+    """Reads one farm's postings and monthly sums from the ledger of earnings."""
 
     reader: Reader
     farm_id: int

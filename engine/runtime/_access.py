@@ -21,7 +21,10 @@ OWN_NAMESPACE = "tfgrid.workloadmanager"
 
 
 class Access(StrEnum):
-    """Who can make a call through a server (``docs/reference/access.md``). The call itself can refuse more."""
+    """The access level that a client of the server needs for a call: anybody, a session, or the operator.
+
+    Who can make a call through a server (``docs/reference/access.md``). The call itself can refuse more.
+    """
 
     anybody = "anybody"  # everybody: the arguments have a signature of their own
     session = "session"  # clients that are logged in, and everybody on an open address
@@ -160,7 +163,7 @@ class Role(StrEnum):
 
 
 class Caller(msgspec.Struct, frozen=True):
-    """Who makes a call."""
+    """The identity of whoever makes a call: a role, with the id of the user or the node."""
 
     role: Role
     node_id: str = ""  # the node that is logged in; empty for other roles
@@ -179,7 +182,7 @@ HOST = Caller(Role.host)
 
 
 class Request(msgspec.Struct, frozen=True):
-    """The arguments of a call, and its caller. Servers send it to actors for their clients."""
+    """The message that a server sends to an actor for a client: the arguments of a call, and its caller."""
 
     arguments: Mapping[str, Any]  # by name
     caller: Caller = HOST

@@ -30,21 +30,21 @@ _PROXY_MESSAGES = (messages.ProxyCall, messages.ProxyGetAttr, messages.ProxySetA
 
 
 class ActorStopped(Unavailable, pykka.ActorDeadError):
-    """The actor has stopped."""
+    """Raised when a message is sent to an actor that has stopped, or that stops before it answers."""
 
     def __init__(self, message: str = _STOPPED, **details: Any) -> None:  # noqa: ANN401 - as the other errors
         super().__init__(message, **details)
 
 
 class Envelope(NamedTuple):
-    """A message, and where to put its answer; None if nobody waits for one."""
+    """A message in an actor's inbox, and where to put its answer; None if nobody waits for one."""
 
     message: object
     reply_to: Reply | None = None
 
 
 class PostponedReply(Future[Any]):
-    """An answer that is delayed on purpose, as in a long poll. Metrics and warnings ignore its time."""
+    """A future for an answer that is delayed on purpose, as in a long poll. Metrics and warnings skip its time."""
 
 
 class Inbox:

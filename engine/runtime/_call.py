@@ -44,7 +44,7 @@ _DEADLOCK_INTERVAL = 0.01  # seconds between two checks whether an actor and the
 
 
 class _CallReference(ActorReference):
-    """A reference that keeps the store's writer from waiting for itself, as a listener that signs would."""
+    """An actor reference that keeps the database's writer thread from deadlocking, as when a listener signs."""
 
     def __init__(self, actor: Actor, store: Store) -> None:
         super().__init__(actor)
@@ -73,7 +73,7 @@ class _CallReference(ActorReference):
 
 
 class CallActor(Actor):
-    """The base of the documented calls.
+    """The base of the actors that each serve one documented call of the API.
 
     A subclass has one public method with the name of the call. The keyword-only parameters of the method are the
     arguments; one without a default is required. The docstring of the class has an ``in`` block with the same fields,

@@ -27,7 +27,7 @@ _NUMBER = re.compile(r"-?[0-9]{1,18}")
 
 @dataclass(slots=True)
 class Context:
-    """What the host provides to all calls. All actors share one context, from many threads."""
+    """The services that all actors of calls share, from many threads: database, phonebook, directory, clock."""
 
     store: Store
     registry: Registry

@@ -21,7 +21,7 @@ _LEFT_OUT = "the reply of %s lacks stored fields that its block 'out' does not d
 
 
 class ReplyFilter:
-    """Cuts the replies of one call down, and logs each field the first time that it is left out."""
+    """Removes undeclared fields from the replies of a package's call, and logs each field the first time."""
 
     def __init__(self, call: str, registry: Registry, output: Schema, model_urls: tuple[str, ...]) -> None:
         self._call = call
@@ -158,7 +158,7 @@ def _is_same(kept: Mapping[Any, object], given: Mapping[Any, object]) -> bool:
 
 
 class FilteredReply(NamedTuple):
-    """Passes an answer on through a filter, in whichever thread it is given."""
+    """A wrapper of a reply future that strips an actor's answer of undeclared fields, in the answering thread."""
 
     reply: Reply
     reply_filter: ReplyFilter

@@ -39,7 +39,7 @@ _ALARMS = (FULL, STALLED, TAKEN_PORTS, CERTIFICATE_ENDS)
 
 
 class HistoryCodec:
-    """Encodes and decodes entries of the history."""
+    """Encodes and decodes the stored entries of a reservation's history."""
 
     def __init__(self, registry: Registry) -> None:
         registry.add_later(add_replies)
@@ -65,7 +65,7 @@ class HistoryCodec:
 
 
 class _Proposal(msgspec.Struct, frozen=True, array_like=True):
-    """A `PendingRevision` with its data encoded."""
+    """The stored form of a revision that waits for signatures, with its data still encoded."""
 
     number: int
     digest: str
@@ -92,7 +92,10 @@ class _Body(msgspec.Struct, frozen=True, array_like=True):
 
 
 class _NamedBody(_Body, frozen=True, array_like=False, forbid_unknown_fields=True):
-    """The body of a reservation with options or revisions. Earlier versions would drop the end of a list."""
+    """The stored form of a reservation, encoded by field names instead of positions.
+
+    The body of a reservation with options or revisions. Earlier versions would drop the end of a list.
+    """
 
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -114,7 +117,7 @@ def _body_of(case: ReservationState, reservation: msgspec.Raw, proposal: _Propos
 
 
 class _State(msgspec.Struct):
-    """The stored form of a reservation, as far as its state needs it."""
+    """The state and the ``data_json`` of a stored workload result, decoded without its other fields."""
 
     state: int = int(ResultState.error)
     data_json: str = ""

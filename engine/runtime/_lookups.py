@@ -19,14 +19,14 @@ type StoredEntries = Mapping[str, Mapping[Key, bytes]]
 
 
 class Phonebook(Protocol):
-    """What a host's own register of users has to offer: each by its threebot id."""
+    """The protocol for an embedding program's own register of users, which returns each by its threebot id."""
 
     def get(self, tid: int, /) -> User:
         """Return the user with a threebot id; raise `NotFound` if nobody has it."""
 
 
 class Directory(Protocol):
-    """What a host's own register of nodes and farms has to offer: each by its id."""
+    """The protocol for an embedding program's own register of nodes and farms, which returns each by its id."""
 
     def get_node(self, node_id: str, /) -> Node:
         """Return the node with an id; raise `NotFound` if there is none."""
@@ -49,7 +49,7 @@ class SignedKeyChange(Protocol):
 
 
 class UserLookup:
-    """A phonebook with all the methods that the calls use."""
+    """The interface through which the calls look up users' public keys and key changes in any phonebook."""
 
     def __init__(self, phonebook: Phonebook) -> None:
         self._phonebook = phonebook
@@ -74,7 +74,10 @@ class UserLookup:
 
 
 class NodeLookup:
-    """A directory with all the methods that the calls use. Mappings are by node id, and lack unknown nodes."""
+    """The interface through which the calls look up the farms, hardware and prices of nodes.
+
+    A directory with all the methods that the calls use. Mappings are by node id, and lack unknown nodes.
+    """
 
     def __init__(self, directory: Directory) -> None:
         self._directory = directory

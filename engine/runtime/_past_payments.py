@@ -23,7 +23,7 @@ class _Entry(NamedTuple):
 
 
 class PastPayments:
-    """The payments of the reservations that were read last. An entry is used only for an equal reservation."""
+    """A cache of the payments of the reservations read last. An entry is used only for an equal reservation."""
 
     def __init__(self) -> None:
         self._lock = Lock()

@@ -20,7 +20,7 @@ _MAX_DELAY = 0.005  # seconds that an answer waits for the others of its batch
 
 
 class Reply(Protocol):
-    """Receives an actor's answer, from any thread: a future of Pykka, or any object with these two methods."""
+    """The protocol for what receives an actor's answer from any thread, such as a future of Pykka."""
 
     def set(self, value: Any = None) -> None:  # noqa: ANN401 - the answer is the actor's own
         """Answer with a value."""
@@ -45,7 +45,7 @@ _Answers = list[Callable[[], None]]  # each sets the outcome of a future
 
 
 class _Batch(NamedTuple):
-    """The answers that wait for one event loop."""
+    """A batch of actors' answers that wait to be passed to one asyncio event loop together."""
 
     loop: asyncio.AbstractEventLoop
     answers: _Answers

@@ -26,7 +26,7 @@ _JITTER = 5  # seconds; if the clock steps back further, the table is rebuilt
 
 
 class TaskRow(NamedTuple):
-    """A task of a person or a node."""
+    """A row in the index of to-dos: what a person or a node has to do on a reservation, with its time."""
 
     time: int  # the deadline, or from when it is urgent
     reservation_id: int
@@ -34,7 +34,7 @@ class TaskRow(NamedTuple):
 
 
 class WaitingReservation(NamedTuple):
-    """A waiting reservation: its state, since when, and until when."""
+    """A row for a reservation that waits for somebody to act: its state, since when, and until when."""
 
     order: tuple[bool, bool, int]  # the `urgency` of its most urgent task
     reservation_id: int

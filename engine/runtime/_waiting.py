@@ -28,7 +28,10 @@ _INTERVAL = 0.1  # seconds between two checks for changes by other processes, an
 
 
 class WaitingRequest(Request, frozen=True):
-    """A long poll. The server completes ``ended`` to get the answer at once, for example if the client has gone."""
+    """A request message to an actor, whose answer may wait until there is something to return.
+
+    A long poll. The server completes ``ended`` to get the answer at once, for example if the client has gone.
+    """
 
     ended: Future[None] = msgspec.field(default_factory=Future)
 
@@ -73,7 +76,7 @@ class _Poll(msgspec.Struct, frozen=True):
 
 
 class WaitingPolls:
-    """The polls that wait, and their thread, which starts with the first of them.
+    """The open long polls of nodes, and the thread that answers them, which starts with the first poll.
 
     Attributes:
         round: rises whenever the thread has read new changes. Read it before looking for work, and pass it to `add`.
@@ -234,7 +237,10 @@ class WaitingPolls:
 
 
 class WaitingQuestions(WaitingPolls):
-    """The customers who wait for an answer in the mailbox. The id of a question, in hex, takes the place of a node."""
+    """The open long polls of customers who have asked a node for the log or the usage of a container.
+
+    The customers who wait for an answer in the mailbox. The id of a question, in hex, takes the place of a node.
+    """
 
     def _update_meter(self) -> None:
         """Leave the meter alone, which counts nodes."""

@@ -67,7 +67,7 @@ class SingleUseSignature(msgspec.Struct, frozen=True):
 
 
 class ChangeCause(msgspec.Struct, frozen=True):
-    """The cause of a change, for the history."""
+    """The call, the caller and the time behind a change of a reservation, for its history."""
 
     call: str  # the name of the call, or ``deadline``
     who: str  # the threebot id or node id of the caller; empty for a deadline

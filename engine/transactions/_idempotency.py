@@ -31,7 +31,7 @@ class _KeyUse(msgspec.Struct, frozen=True, array_like=True):
 
 
 class IdempotencyLookup:
-    """Finds the reservation that the same key registered in the last 30 days.
+    """Finds the reservation that was registered with the same idempotency key in the last 30 days.
 
     The data has to be the same, except for the two expirations, which a client may count from now. Keys are scoped by
     customer and caller, so nobody can use up a customer's keys.

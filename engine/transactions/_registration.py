@@ -24,7 +24,7 @@ from ._submission import Submission
 
 
 class RegistrationRequest(NamedTuple):
-    """What a client wants to register."""
+    """The reservation that a client wants to register, with its submitted data and its metadata."""
 
     reservation: Reservation
     submission: Submission

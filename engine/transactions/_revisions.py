@@ -17,7 +17,7 @@ _OWN_WRITES = f"{HOST_PREFIX}revision_writes"  # an empty collection, whose vers
 
 
 class SignedRevision(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A signed text of a reservation."""
+    """A stored revision of a reservation: the JSON text that its customer signed, its diff and its outcome."""
 
     number: int
     epoch: int  # when its customer signed it

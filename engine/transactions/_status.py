@@ -29,7 +29,7 @@ _OF_TASK = ("who", "does", "until", "done", "needed")
 
 
 class _OfReplies(rules.Wording):
-    """The wording of the API, with the names of the phonebook."""
+    """The wording of the warnings in API replies, which calls farmers by their names in the phonebook."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -78,7 +78,7 @@ def _running_nodes(case: rules.ReservationState) -> set[str]:
 
 
 class _Accounts:
-    """Finds the current accounts of farms. Each is looked up once."""
+    """A cache that looks up the current payment account of each farm once, and adds it to prices and payments."""
 
     def __init__(self, context: Context) -> None:
         self._context = context

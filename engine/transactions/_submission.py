@@ -18,7 +18,7 @@ from ..runtime._context import Context
 
 
 class Submission(NamedTuple):
-    """What a client sent in a registration or a revision."""
+    """The parsed data that a client sent in a registration or a revision, with its validation errors."""
 
     data: Data
     extras: ExtraFields

@@ -40,7 +40,7 @@ from ._state import BackupState, RepositoryHistory, thin_out
 
 @dataclass(frozen=True, slots=True)
 class AppRevision:
-    """The current revision of an app."""
+    """The services and settings of an app's current signed revision, as a node's backups need them."""
 
     text: SignedText
     services: Mapping[str, WorkloadOptions]  # all containers but the backup container, by global id
@@ -59,7 +59,7 @@ class AppRevision:
 
 @dataclass(slots=True, eq=False)
 class PendingUpdate:
-    """A revision with new images, which waits for a snapshot."""
+    """An update of an app to new images, held back until a backup snapshot has been taken."""
 
     revision: int
     revisions: Mapping[str, int]  # the one that brings the new version of each service, by global id

@@ -48,19 +48,19 @@ _MAX_QUOTED = 300  # characters
 
 
 class Interrupted(Exception):
-    """Ends a backup or a prune that something else has overtaken. That is no failure."""
+    """Raised when a change of the app or more urgent work overtakes a backup or a prune. That is no failure."""
 
 
 class PauseTooLong(RuntimeError):
-    """The volumes have thawed before the final pass had ended."""
+    """Raised when an app's frozen volumes thaw at their time limit, before the backup's final pass has ended."""
 
 
 class Stalled(RuntimeError):
-    """restic has waited too long for an answer of the repository."""
+    """Raised when restic has waited too long for its repository, or has done nothing for too long."""
 
 
 class ResticError(RuntimeError):
-    """restic has failed. ``status`` is None if the node has given up on it."""
+    """Raised when a restic command fails. ``status`` is None if the node has given up on the command."""
 
     def __init__(
         self, status: int | None, output: bytes, errors: bytes, variables: Mapping[str, str], command: str = "backup"

@@ -12,7 +12,7 @@ from ..trust._store import SignedText
 
 
 class GoodVersion(NamedTuple):
-    """The version of a container or a volume that runs, or to which the node would roll back."""
+    """Identifies the version of a container or volume that runs now, or to which the node would roll back."""
 
     since: int
     revision: int  # the one that brought it

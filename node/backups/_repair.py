@@ -26,7 +26,7 @@ _LOSS = re.compile(r' +(file|dir) ".*": (removed missing content|replaced with e
 
 
 class _Findings(msgspec.Struct):
-    """What ``restic check`` has found."""
+    """The parsed output of ``restic check``: the number of errors, and the broken pack files."""
 
     num_errors: int
     broken_packs: list[Id] | None = None

@@ -39,7 +39,7 @@ _RETRY = re.compile(rb"retrying after ([0-9]{1,3})(?:\.[0-9]+)?s: .*\n")
 
 
 class _CacheFull(Exception):
-    """restic does nothing, and its cache has no room."""
+    """Raised when restic makes no progress while its cache is full."""
 
 
 @dataclass(frozen=True, slots=True)

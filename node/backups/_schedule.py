@@ -25,7 +25,7 @@ _MAX_BACKOFF = 900.0
 
 @dataclass(slots=True)
 class Backoff:
-    """The wait after failures."""
+    """The exponential backoff between attempts after a backup, a prune or the undoing of a restore has failed."""
 
     _delay: float = 0
     _until: float = -math.inf

@@ -44,7 +44,7 @@ def run_backups(apps: NodeApps, lifecycle: ContainerLifecycle, task: Task) -> No
 
 
 class _BackupLoop:
-    """The work of one version of a backup container: it takes snapshots when they are due, and restores."""
+    """The loop that runs one version of an app's backup container: it restores, and takes snapshots when due."""
 
     def __init__(self, app: NodeApp, container: BackupContainer, backup: BackupOptions) -> None:
         self._app = app

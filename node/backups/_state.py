@@ -42,7 +42,7 @@ class RepositoryHistory(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class AnonymousVolume(msgspec.Struct, frozen=True):
-    """A ``VOLUME`` folder on the disk of its container."""
+    """A record of an image's ``VOLUME`` folder that is kept on the container's own disk."""
 
     gwid: str
     service: str  # the name of that container, or else its number
@@ -50,7 +50,7 @@ class AnonymousVolume(msgspec.Struct, frozen=True):
 
 
 class PartialRestore(msgspec.Struct, frozen=True):
-    """A restore has begun to write, so the volumes are neither what they were nor what they should be."""
+    """The stored record of an unfinished restore from backup, which has left an app's volumes half written."""
 
     volumes: Mapping[str, str]  # the global ids of those volumes, by their folders in a snapshot
     way_back: str  # the snapshot of what they had; empty for a new app, and if that was discarded
@@ -60,7 +60,7 @@ class PartialRestore(msgspec.Struct, frozen=True):
 
 
 class BegunUpdate(msgspec.Struct, frozen=True):
-    """An update of a service that was allowed to begin."""
+    """The stored record that a service's update was allowed to begin, and whether it got a backup snapshot."""
 
     revision: int
     time: int  # Unix time

@@ -25,14 +25,20 @@ _ROOT = "/"  # the home of a copied folder that has no other: the root file syst
 
 
 class _Copy(msgspec.Struct, frozen=True):
-    """The last copy between two places. One that still has its fingerprint has no data of its own."""
+    """A record of the last copy of a container's data between two folders, with the fingerprint of each.
+
+    The last copy between two places. One that still has its fingerprint has no data of its own.
+    """
 
     places: tuple[DataLocation, DataLocation]
     fingerprints: tuple[str, str]
 
 
 class _State(msgspec.Struct, omit_defaults=True):
-    """The content of ``homes.json``: do not rename its fields."""
+    """The stored record of which volume or disk holds the data of each folder of a container.
+
+    The content of ``homes.json``: do not rename its fields.
+    """
 
     layout: dict[str, str] = {}
     copies: list[_Copy] = []

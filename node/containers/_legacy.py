@@ -21,7 +21,7 @@ METACOPY = "trusted.overlay.metacopy"  # marks a file of which only the owner or
 
 
 class LegacyContainers:
-    """Finds the containers of version 0.2, and removes what it kept in the farmer's podman."""
+    """Migrates the containers that release 0.2 of this package started in the farmer's podman, and cleans up."""
 
     def __init__(self, node_id: str, node_folder: Path, farmers: Podman) -> None:
         self._node_id = node_id

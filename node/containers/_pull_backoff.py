@@ -17,7 +17,7 @@ _FIRST_DELAY = 3600.0  # seconds after those; it doubles with each further failu
 
 
 class _Failures(NamedTuple):
-    """The failed pulls of one container."""
+    """The count of one container's failed image pulls, with the last reason and the time of the next attempt."""
 
     since: int  # the version of the container
     number: int = 0
@@ -26,7 +26,7 @@ class _Failures(NamedTuple):
 
 
 class PullBackoff:
-    """Counts the failed downloads of each container. A new version begins at zero."""
+    """Delays a container's next image pull after failed ones. The count restarts with each container version."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock

@@ -32,7 +32,10 @@ class _Layer(NamedTuple):
 
 
 class PullMeter:
-    """Adds up the layers that podman has begun to download. ``now`` is always a value of `time.monotonic`."""
+    """Measures the progress of an image pull from podman's progress bars.
+
+    Adds up the layers that podman has begun to download. ``now`` is always a value of `time.monotonic`.
+    """
 
     def __init__(self, image: str, now: float) -> None:
         self._image = image

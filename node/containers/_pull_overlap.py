@@ -22,11 +22,11 @@ _LOST_LAYER = (UNKNOWN_LAYER, "/storage/overlay/")
 
 
 class PullInterference(RuntimeError):
-    """A pull may have failed because of another. Alone and after a cleanup, it can succeed."""
+    """Raised when a concurrent image pull may have made a pull fail. Alone, after a cleanup, it can succeed."""
 
 
 class RunningPulls:
-    """The pulls that run on a node. None begins or ends while somebody holds ``lock``."""
+    """Tracks which image pulls overlap on a node. None begins or ends while somebody holds ``lock``."""
 
     def __init__(self, lock: threading.RLock, clean_up: Callable[[], None]) -> None:
         self._lock = lock

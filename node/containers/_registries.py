@@ -62,11 +62,11 @@ _BEFORE_DOWNLOAD = ("initializing source", "pinging container registry", "readin
 
 
 class ImageNotServed(RuntimeError):
-    """A registry did not serve an image. Nothing was downloaded, so another attempt costs nothing."""
+    """Raised when a registry does not serve an image. Nothing was downloaded, so a retry costs nothing."""
 
 
 class OutOfSpace(RuntimeError):
-    """The node's storage for images has no room for a pull."""
+    """Raised when the node's storage for images has no room for a pull."""
 
     def __init__(self) -> None:
         super().__init__(NO_SPACE)
@@ -105,7 +105,7 @@ class PulledImage(NamedTuple):
 
 
 class Registries:
-    """Pulls from registries. ``allowed`` lists the hosts in the LAN that customers may pull from."""
+    """Pulls customers' images from registries. ``allowed`` lists the LAN hosts that they may pull from."""
 
     def __init__(self, storage: Storage, allowed: Sequence[str]) -> None:
         self._storage = storage

@@ -25,7 +25,7 @@ _SIGNAL_INTERVAL = 0.1  # seconds
 
 
 class SignalsBlocked(RuntimeError):
-    """The test container runs, but its init cannot signal its program."""
+    """Raised when the test container of ``node doctor`` runs, but its init cannot signal its program."""
 
 
 def run_test_container(folder: Path) -> None:

@@ -20,7 +20,7 @@ _FOR_RUN = "delete what other programs have left there; du -x /run and du -x --i
 
 
 class _Space(NamedTuple):
-    """A file system that apps share, beside the machine's disk."""
+    """A file system that a node's apps share, with the label and the advice for a warning that it is full."""
 
     warning: str  # its name in the node's report
     label: str

@@ -31,7 +31,7 @@ _NO_DATA = ("__pycache__", ".pid")
 
 
 class CopiedFile(msgspec.Struct, frozen=True):
-    """A copied file, as it was ordered."""
+    """The record of one file that the customer ordered to be copied into a container: path, name and size."""
 
     path: str  # in the container
     name: str  # on the container's disk

@@ -28,7 +28,7 @@ _START_LOCK = threading.Lock()
 
 
 class BindfsMounts:
-    """The bindfs mounts that give one container a shared folder whose file system cannot map users.
+    """The bindfs mounts that give one container a host folder whose file system lacks ID-mapped mounts.
 
     The mirrors of one container. They last until ``stack`` is closed, or as long as `keep_for` says.
     """

@@ -44,7 +44,10 @@ def _find_cause(share: Path, path: Path, first_id: int) -> str:
 
 
 class ShareSurvey:
-    """The latest survey of a node's shares. It runs in a thread, as a NAS can hang."""
+    """Scans the host folders that a node shares with containers for parts to which no app could write.
+
+    The latest survey of a node's shares. It runs in a thread, as a NAS can hang.
+    """
 
     def __init__(self, shares: Collection[Path], first_id: int) -> None:
         self.causes: dict[str, str] = {}

@@ -24,7 +24,7 @@ logger = logging.getLogger(__name__)
 
 
 class ShareMounts:
-    """The mounts of the machine's shared folders for one container. ``stack`` closes them."""
+    """Builds the ID-mapped mounts of the host's shared folders for one container. ``stack`` closes them."""
 
     def __init__(self, stack: ExitStack, node_folder: Path, first_id: int) -> None:
         self.mirrors = BindfsMounts(stack, node_folder, first_id)

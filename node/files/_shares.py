@@ -35,7 +35,7 @@ def check_share(share: Path, node_folder: Path) -> None:
 
 
 class Shares:
-    """The files and folders of this machine that the containers of one customer can mount."""
+    """Checks and opens the host's files and folders that the containers of one customer may bind-mount."""
 
     def __init__(self, node_folder: Path, owner_id: int = 0, shares: Collection[Path] = ()) -> None:
         self._owner = str(owner_id)

@@ -44,7 +44,7 @@ _SHARED_LOCK = threading.Lock()
 
 @dataclass(frozen=True, slots=True)
 class StoredWal:
-    """Where the write-ahead logs of a database file lie while no container has them.
+    """The folder that keeps the write-ahead logs of a mounted SQLite file while no container uses them.
 
     A volume that is locked, or the folder for the logs of a shared file.
     """

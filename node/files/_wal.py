@@ -56,7 +56,7 @@ _MAX_IN_MEMORY = 256  # MiB of logs that the node copies into a container's tmpf
 
 
 class AppRevisions(Protocol):
-    """What the signed text of a container's app says."""
+    """An interface to ask which data and jobs an app's signed revision awaits, or database logs it may delete."""
 
     def awaits_data(self, workload: LocalWorkload) -> bool: ...
 
@@ -67,7 +67,7 @@ class AppRevisions(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class WalManager:
-    """Keeps the write-ahead logs of mounted database files with their files.
+    """Moves the write-ahead log of each mounted SQLite file into and out of containers, so that none is lost.
 
     The logs of all mounted files on a node. Methods that take a task run in its thread, while it has no program.
     """

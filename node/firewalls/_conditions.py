@@ -23,7 +23,10 @@ _CLIENT_PORT = 50_000
 
 
 class MatchExtent(IntEnum):
-    """How much of some traffic a condition matches. Several conditions match the least of their shares."""
+    """How much of a kind of traffic a firewall condition matches: none, few, unknown, most or all.
+
+    How much of some traffic a condition matches. Several conditions match the least of their shares.
+    """
 
     NONE = 0
     FEW = 1  # not an ordinary visitor, but one who is on a list or floods the machine

@@ -68,7 +68,7 @@ def list_iptables() -> Iterator[Iptables]:
 
 
 class Iptables(FirewallTable):
-    """One table of iptables for one version of IP, or one of its chains. Raises `RuntimeError` if it is unreadable."""
+    """A parsed iptables table or chain, for IPv4 or IPv6. Raises `RuntimeError` if it is unreadable."""
 
     def __init__(self, program: str, version: int, table: str, only: str = "", others: Collection[str] = ()) -> None:
         super().__init__(program, (version,), [])

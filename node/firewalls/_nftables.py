@@ -71,7 +71,7 @@ def _run_nft(*arguments: str) -> list[dict[str, Any]]:
 
 
 class Nftables(FirewallTable):
-    """One table of nftables. Raises `RuntimeError` if it cannot be read."""
+    """The parsed rules of one nftables table on the machine. Raises `RuntimeError` if it cannot be read."""
 
     def __init__(self, family: str, name: str, bases: list[BaseChain]) -> None:
         super().__init__(f"the nftables table {name}", _VERSIONS[family], bases)
@@ -293,7 +293,7 @@ def _read_statement(rule: FirewallRule, statement: dict[str, Any]) -> None:
 
 
 class Firewalld(Nftables):
-    """The table of firewalld, which only that program may change. It also chooses the places of the rules."""
+    """The parsed nftables table of firewalld, in which only firewalld may add rules and choose their places."""
 
     def __init__(self, family: str, name: str, bases: list[BaseChain]) -> None:
         super().__init__(family, name, bases)

@@ -40,7 +40,7 @@ class RulePosition(NamedTuple):
 
 
 class Blockage(NamedTuple):
-    """Traffic that a firewall refuses."""
+    """A finding that a firewall blocks traffic that the node needs, with the command that would allow it."""
 
     firewall: str
     label: str

@@ -52,7 +52,7 @@ _REMOVE_EMPTIED = (
 
 
 class CaddySetup(NamedTuple):
-    """What Caddy was last started with."""
+    """The settings with which a gateway's Caddy web server was last started."""
 
     options: GatewayOptions
     ask_port: int

@@ -23,7 +23,7 @@ _BEGINNINGS = ("obtaining certificate", "renewing certificate")
 
 
 class _Entry(msgspec.Struct):
-    """A line about the certificate of a name."""
+    """A parsed line of Caddy's log about the TLS certificate of a host name."""
 
     ts: float
     identifier: str

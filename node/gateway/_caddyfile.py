@@ -162,7 +162,7 @@ import /proc/self/cwd/sites/*.caddy
 
 
 class GatewayOptions(msgspec.Struct, frozen=True):
-    """The farmer's choices for a gateway. They go into Caddy's configuration as they are."""
+    """The farmer's settings for an HTTPS gateway, such as its domain, which go into the Caddyfile as they are."""
 
     domain: str  # names are published below it
     listen: str = ""  # the IPv4 address to listen at; by default all addresses

@@ -23,7 +23,7 @@ Key = tuple[str, str]
 
 
 class Claim(msgspec.Struct, frozen=True):
-    """A network's claim to a host name."""
+    """The stored claim of an app's network to a public host name at a gateway: waiting, granted or lost."""
 
     workload: str
     customer: str
@@ -38,14 +38,17 @@ class Claim(msgspec.Struct, frozen=True):
 
 
 class _ClaimsFile(msgspec.Struct, frozen=True):
-    """The stored claims of a gateway."""
+    """The content of the file in which a gateway stores which workload claims which host name."""
 
     claims: tuple[Claim, ...] = ()
     last_port: int = _END_PORT - 1
 
 
 class Claims:
-    """The claims of a gateway, in the order of their arrival. Any thread can read; change them from one at a time."""
+    """A gateway's persistent table of which workload claims which public host name.
+
+    The claims of a gateway, in the order of their arrival. Any thread can read; change them from one at a time.
+    """
 
     def __init__(self, file: Path, domain: str) -> None:
         self._file = file

@@ -10,7 +10,7 @@ _NO_RECORD = (socket.EAI_NONAME, socket.EAI_NODATA)
 
 
 class NoAnswer(RuntimeError):
-    """The DNS lookup failed, so it is unknown whether the name exists."""
+    """Raised when a DNS lookup fails, so that it is unknown whether the name exists."""
 
 
 class DnsRecords(NamedTuple):
@@ -21,7 +21,7 @@ class DnsRecords(NamedTuple):
 
 
 class DomainProof(NamedTuple):
-    """What DNS says about a custom domain."""
+    """The result of checking a custom domain in DNS: which customer owns it, and if it points to the gateway."""
 
     customer: str  # the threebot id of its owner; empty if it names none
     leads_here: bool  # whether the name has an address of the gateway

@@ -42,7 +42,7 @@ _CADDY_TIMEOUT = 10.0  # seconds for Caddy to come back after it exited
 
 
 class RequestedRoutes(NamedTuple):
-    """The names that a network asks to publish."""
+    """The valid host names that an app's network asks a gateway to publish, and why the others are invalid."""
 
     routes: list[PublishedRoute]  # validated, because they become paths and nftables rules
     problems: list[str]  # why the other names are invalid

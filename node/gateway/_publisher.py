@@ -26,7 +26,7 @@ _MOVE_TIMEOUT = 600.0  # seconds after which such a container counts as failed
 
 @dataclass(slots=True)
 class _PublicName:
-    """A name that is being published, with its status."""
+    """A host name that a gateway is publishing, with its status and the time of its next attempt."""
 
     key: Key
     status: tuple[State, str]
@@ -39,7 +39,7 @@ class _PublicName:
 
 
 class Publisher:
-    """Publishes the public names of one network at the gateway.
+    """Publishes the host names of one app's network at the gateway, and retries each until it works.
 
     The names of one network. Use it only from its task. ``notify`` is called when `has_news` turns true.
 

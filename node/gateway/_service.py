@@ -7,7 +7,7 @@ from ._caddyfile import GatewayOptions
 
 
 class CaddyService:
-    """What an installer needs to write the unit of a node's Caddy, and to start it before the node.
+    """Describes a gateway's Caddy as a systemd service, for an installer to write the unit and start it first.
 
     Attributes:
         folder: the folder of the gateway.

@@ -27,7 +27,7 @@ _MAX_REFUSAL_LENGTH = 250
 
 
 class QuestionHandler:
-    """Answers the dashboard's questions for logs and usage, which the server holds for this node.
+    """Fetches the dashboard's requests for container logs and usage from the server, and answers them.
 
     The node's side of the mailbox. It needs no long poll of its own, as a question ends the one for workloads.
     """

@@ -24,7 +24,7 @@ _STEP = 0.02  # a change of the memory by this share of its limit is worth a sam
 
 
 class _Meter:
-    """Measures one run of a container's program. It raises `OSError` once the cgroup is gone."""
+    """Samples the memory and processor use of one running container. Raises `OSError` once its cgroup is gone."""
 
     def __init__(self, task: Task) -> None:
         self.pid = task.pid
@@ -60,7 +60,7 @@ class _Meter:
 
 
 class Sampler:
-    """Records the usage of the containers among a machine's current ``tasks``."""
+    """Records the memory and processor use of the running containers among a machine's current ``tasks``."""
 
     def __init__(self, tasks: Iterable[Task]) -> None:
         self._tasks = tasks

@@ -18,7 +18,7 @@ _PERIOD = 300  # seconds; of older samples, only the extremes of each period are
 
 
 class Sample(NamedTuple):
-    """What a container used at a moment. Both amounts are 0 after its program has ended."""
+    """A container's memory and processor use at one moment. Both are 0 after its program has ended."""
 
     time: int  # in Unix time
     memory: int  # in KiB

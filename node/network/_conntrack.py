@@ -18,7 +18,7 @@ _LINE = re.compile(r"(?m)^(tcp|udp) .*?src=(\S+) dst=(\S+) sport=\d+ dport=(\d+)
 
 
 class _Translation(NamedTuple):
-    """A translated address of the kernel's connection tracking: what was asked for, and who answers."""
+    """A NAT entry of the kernel's connection tracking: the address and port asked for, and those that answer."""
 
     address: str
     port: Port

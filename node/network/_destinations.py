@@ -41,7 +41,7 @@ table inet traffic {{
 
 
 class Flow(NamedTuple):
-    """What one address of a network has sent to one port outside."""
+    """The packets and bytes that one address in a customer network has sent to one outside address and port."""
 
     source: str
     address: str

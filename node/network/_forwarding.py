@@ -105,7 +105,10 @@ class ForwardTarget(NamedTuple):
 
 
 class Forwarding:
-    """The rules for those open ports whose networks exist, also if only an earlier agent has set them up."""
+    """Builds the nftables rules that forward a node's open ports to containers.
+
+    The rules for those open ports whose networks exist, also if only an earlier agent has set them up.
+    """
 
     def __init__(self, targets: Mapping[Port, ForwardTarget], lan: Lan) -> None:
         self.lan = lan

@@ -46,7 +46,7 @@ table inet gateways {{
 
 
 class GatewayAccess(NamedTuple):
-    """What the gateways of one network may reach."""
+    """The container addresses and ports that HTTPS gateways may reach in one customer network."""
 
     gateways: tuple[str, ...]  # their ranges of addresses
     containers: tuple[str, ...]  # the addresses of the reservation's own

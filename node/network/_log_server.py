@@ -29,7 +29,7 @@ _UNKNOWN = b"This network has no container with these logs. Ask for /7-2/log, wi
 
 
 class LogServer:
-    """Listens at the node's address in each customer network. Thread-safe."""
+    """The HTTP server for container logs, at the node's address in each customer network. Thread-safe."""
 
     def __init__(self, logs: ContainerLogs) -> None:
         self._logs = logs

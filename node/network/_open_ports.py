@@ -19,7 +19,7 @@ _FILE = "ports.json"
 
 
 class _Holder(msgspec.Struct, frozen=True):
-    """A container with open ports. It is stored as JSON: do not rename its fields."""
+    """The record of which node ports one container holds. It is stored as JSON: do not rename its fields."""
 
     customer: str
     reservation_id: int
@@ -35,7 +35,7 @@ def read_open_ports(folder: Path) -> list[Port]:
 
 
 class OpenPorts:
-    """The ports of the node that lead to containers. Call it from one thread at a time."""
+    """Assigns the node's ports to containers, and forwards them. Call it from one thread at a time."""
 
     def __init__(self, options: MachineOptions, firewall: Firewall, networks: NetworkManager) -> None:
         self._options = options

@@ -27,7 +27,7 @@ _CHOICE = "nameserver"  # in the node's folder: the option that it last ran with
 
 
 class NameServerMonitor:
-    """Notices that no name server works any more. A machine on which none has ever worked is meant to have none."""
+    """Notices when all of a machine's DNS servers fail. If none has ever worked, that counts as intended."""
 
     def __init__(self, folder: Path, nameserver: str) -> None:
         self.has_lost_names = False

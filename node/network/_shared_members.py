@@ -17,7 +17,10 @@ _FILE = "shared-networks.json"
 
 
 class SharedNetworkMember(msgspec.Struct, frozen=True):
-    """A container in shared networks. It is stored as JSON: do not rename its fields."""
+    """The record of a container that has joined networks shared between the apps of one customer.
+
+    A container in shared networks. It is stored as JSON: do not rename its fields.
+    """
 
     customer: str
     reservation_id: int
@@ -37,7 +40,7 @@ class _MemberName(NamedTuple):
 
 
 class _MembersFile(msgspec.Struct, frozen=True):
-    """The stored members of shared networks."""
+    """The content of the file that lists the containers and host names in the networks that apps share."""
 
     members: dict[str, SharedNetworkMember] = {}  # by the name of their container
     names: list[_MemberName] = []  # the oldest first
@@ -59,7 +62,10 @@ def read_neighbours(container: LocalWorkload) -> dict[str, str]:
 
 
 class SharedNetworkMembers:
-    """The containers in the networks that a customer's apps share. Call it from one thread at a time."""
+    """Records which containers are in the networks that a customer's apps share, and under which host names.
+
+    The containers in the networks that a customer's apps share. Call it from one thread at a time.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

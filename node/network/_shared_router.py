@@ -61,7 +61,7 @@ table inet shared {{
 
 
 class _Link(NamedTuple):
-    """The link that joins the namespace of an app to a shared network."""
+    """The nftables rules and addresses of the veth that joins an app's network namespace to a shared network."""
 
     rules: str
     own: set[str]  # the addresses of its members

@@ -78,7 +78,7 @@ def _routes_of(interface: str, netns_path: str) -> set[IPv4Network | IPv6Network
 
 
 class Endpoints(NamedTuple):
-    """The resolved endpoints of a tunnel's peers."""
+    """The endpoints of a WireGuard tunnel's peers after the DNS lookup: usable, unresolved or refused."""
 
     usable: dict[str, str]  # address and port by public key
     unresolved: list[str]  # host names without an address

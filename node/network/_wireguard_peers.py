@@ -27,7 +27,10 @@ _DISCARD_PORT = 9
 
 
 class Peers:
-    """The WireGuard peers of one network. Use it only from that network's task."""
+    """Keeps a customer network's WireGuard tunnel connected, by resolving endpoints and sending keepalives.
+
+    The WireGuard peers of one network. Use it only from that network's task.
+    """
 
     def __init__(
         self, workload: LocalWorkload, resource: Mapping[str, Any], netns: Namespace, hosts_of: NodeHosts | None

@@ -32,7 +32,7 @@ _THAW_ATTEMPTS = 3
 
 
 class SupervisedCommand(NamedTuple):
-    """A command that the supervising process of an SSH tool runs, and ends when the customer leaves."""
+    """Describes a command that a supervisor process runs for an SSH request, and kills if the customer leaves."""
 
     lifeline: int
     argv: list[str]

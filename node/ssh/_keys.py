@@ -20,7 +20,9 @@ _MAX_WAITING = 512  # lookups, each of which can hold a socket of a login
 
 
 class CustomerKeys:
-    """A customer logs in with the pinned key, or with the latest key in its chain of signed rotations.
+    """Decides which public key may log in to a workload over SSH, and whether exec is allowed.
+
+    A customer logs in with the pinned key, or with the latest key in its chain of signed rotations.
 
     Thread-safe. Lookups run in a background thread, so a server that does not answer delays no login for long.
     """

@@ -61,7 +61,7 @@ class _HostKey(asyncssh.SSHKeyPair):
 
 
 class SshListener:
-    """Accepts connections, and limits the number of those that have not logged in."""
+    """The unprivileged part of a node's SSH server, which accepts connections and limits those not logged in."""
 
     def __init__(self, public_key: bytes, questions: socket.socket, events: socket.socket) -> None:
         self._questions = questions

@@ -36,7 +36,7 @@ class _Login:
 
 
 class SshLogins:
-    """The logins at one listener. Thread-safe."""
+    """The node agent's handler that verifies and tracks customers' logins at one SSH listener. Thread-safe."""
 
     def __init__(self, key: signing.Key, inside: WorkloadAccess, keys: CustomerKeys) -> None:
         self._key = key

@@ -36,7 +36,7 @@ class LookUpRequest(_Message, frozen=True):
 
 
 class LogInRequest(_Message, frozen=True):
-    """The SSH listener passes a client's signed login on to the agent, which answers with its number."""
+    """A message that asks the node agent to verify a signed SSH login. The reply has the login's number."""
 
     user: Gwid
     data: Annotated[bytes, msgspec.Meta(max_length=1000)]
@@ -44,7 +44,7 @@ class LogInRequest(_Message, frozen=True):
 
 
 class LogOut(_Message, frozen=True):
-    """The SSH listener tells the agent that a customer has left."""
+    """A message from the SSH listener to the node agent that a customer has disconnected."""
 
     login: int
 
@@ -69,7 +69,7 @@ Question = SignRequest | LookUpRequest | LogInRequest | LogOut | RunRequest | Co
 
 
 class AgentReply(_Message, frozen=True):
-    """The agent's reply to a message of the SSH listener, or the outcome of a tool."""
+    """The node agent's reply to a message of the SSH listener, or the outcome of an SSH request such as exec."""
 
     number: int = 0  # a login, or an exit status
     signature: bytes = b""
@@ -78,13 +78,13 @@ class AgentReply(_Message, frozen=True):
 
 
 class Listen(_Message, frozen=True):
-    """The agent hands the SSH listener a listening socket, or without one closes that of this name."""
+    """A message that gives the SSH listener a named socket to listen on, or without a socket closes that one."""
 
     name: str
 
 
 class Revoke(_Message, frozen=True):
-    """The agent tells the SSH listener that a login has ended."""
+    """A message from the node agent to the SSH listener that a customer's login has been ended."""
 
     login: int
     reason: str

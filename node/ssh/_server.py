@@ -37,7 +37,10 @@ _MAX_LOG_LINE_LENGTH = 500
 
 
 class SshServer:
-    """Serves SSH at the sockets of `SshSockets`, from `start` until `close`."""
+    """The node agent's side of its SSH server, which starts the unprivileged listener process on demand.
+
+    Serves SSH at the sockets of `SshSockets`, from `start` until `close`.
+    """
 
     def __init__(
         self, manager: Manager, key: signing.Key, folder: Path, ports: SshSockets, inside: WorkloadAccess

@@ -19,7 +19,7 @@ _CHUNK = 2**16  # bytes
 
 
 class ToolSession:
-    """One run of an SSH tool, with its streams.
+    """The node's side of one running SSH request, such as exec or logs, with its input and output streams.
 
     ``theirs`` are the descriptors for the listener: the line, and a terminal or three pipes if it has streams.
     """

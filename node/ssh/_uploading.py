@@ -124,7 +124,7 @@ def _taking_turn(work: ToolSession, app: NodeApp, code: CodeVolume) -> Iterator[
 
 @dataclass(frozen=True)
 class _Input:
-    """The input of a tool. ``_check`` raises to end it."""
+    """Reads the bytes of a customer's upload over SSH, with a timeout. ``_check`` raises to end the upload."""
 
     _work: ToolSession
     _check: Callable[[], None]
@@ -177,7 +177,7 @@ class _ZstdReader:
 
 
 class _Progress:
-    """Now and then, writes how many bytes were read."""
+    """Wraps the reader of an upload, and now and then tells the client how many bytes have arrived."""
 
     def __init__(self, work: ToolSession, read: Read) -> None:
         self._work = work

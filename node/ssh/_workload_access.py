@@ -43,7 +43,10 @@ class RestartRequest:
 
 @dataclass(slots=True)
 class WorkloadAccess:
-    """Gives the SSH tools access to the workloads of this machine. Only the agent's thread may call `start_restart`."""
+    """Gives the handlers of SSH requests access to the tasks, processes and volumes of a node's workloads.
+
+    Gives the SSH tools access to the workloads of this machine. Only the agent's thread may call `start_restart`.
+    """
 
     _tasks: Tasks
     _lifecycle: ContainerLifecycle

@@ -47,7 +47,7 @@ def _link_of(log: Path) -> Path:
 
 
 class RotationWatcher:
-    """Calls `keep_previous_part` for each log that conmon replaces, in a thread of its own."""
+    """Watches container logs in a thread of its own, and keeps the previous part when conmon replaces one."""
 
     def __init__(self) -> None:
         self._inotify: int | None = None

@@ -18,7 +18,7 @@ FOLLOW_INTERVAL = 0.3  # seconds between polls for new lines
 
 
 class ContainerLogs:
-    """The logs of containers, in a folder for each network, so that customers find only their own."""
+    """Manages containers' log files, in a folder for each network, so that customers find only their own."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -100,7 +100,10 @@ def time_of(line: bytes) -> int:
 
 
 class _Times:
-    """Selects and stamps the lines of a log. A line that was written in pieces has the time of its first piece."""
+    """Filters the lines of a container's log by time, and puts timestamps before them if asked.
+
+    Selects and stamps the lines of a log. A line that was written in pieces has the time of its first piece.
+    """
 
     def __init__(self, since: int, *, timestamps: bool) -> None:
         self._since = since

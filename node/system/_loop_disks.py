@@ -139,7 +139,7 @@ def mount_after_check(file: Path, disk: Path) -> None:
 
 
 class DiskUsage(NamedTuple):
-    """How much a mounted file system holds, and how much it can."""
+    """The used and the maximum bytes and files of a mounted file system."""
 
     used_bytes: int
     max_bytes: int

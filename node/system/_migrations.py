@@ -20,7 +20,7 @@ _FILE = "migrations.json"
 
 
 class MigrationRecord(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Which versions have run on a container's data, and may have migrated it.
+    """The record of which revisions of a container have run on its data, and may have migrated that data.
 
     Stored as JSON: do not rename its fields.
     """

@@ -16,7 +16,10 @@ _MAX_LINE_LENGTH = 2**16  # bytes
 
 
 class Terminal:
-    """Passes each line that a program writes to ``descriptor`` to ``on_line``, without escape codes."""
+    """A pseudo-terminal that captures the output of a program that shows progress only on a terminal.
+
+    Passes each line that a program writes to ``descriptor`` to ``on_line``, without escape codes.
+    """
 
     def __init__(self, on_line: Callable[[str], None]) -> None:
         self._on_line = on_line

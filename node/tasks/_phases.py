@@ -6,7 +6,10 @@ from typing import Final
 
 
 class TaskPhase(StrEnum):
-    """How far a task has got. What it tells the customer is its `TaskStatus`."""
+    """The internal phase of a node's work on one workload, such as preparing, running or stopping.
+
+    How far a task has got. What it tells the customer is its `TaskStatus`.
+    """
 
     PREPARING = auto()  # pulls, mounts, deletes, or waits for other tasks
     STOPPING = auto()  # waits for the program of its container to end
@@ -21,7 +24,7 @@ class TaskPhase(StrEnum):
 
 
 class TaskEvent(StrEnum):
-    """What changes the phase of a task."""
+    """An event, such as start or stop, that moves a node's task for a workload from one phase to the next."""
 
     STOP = auto()
     STOPPED = auto()

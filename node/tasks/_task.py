@@ -27,11 +27,14 @@ _CANCEL_INTERVAL = 0.2  # seconds between checks for cancellation while a task w
 
 
 class Cancelled(Exception):
-    """Ends the thread of a task that was replaced by another."""
+    """Raised when a workload's task has been replaced by another, to end the old task's thread."""
 
 
 class TaskStatus(NamedTuple):
-    """What a task tells the customer. It is replaced as a whole, so that other threads read parts that fit together."""
+    """The state and the message that a node reports to the customer about its work on one workload.
+
+    What a task tells the customer. It is replaced as a whole, so that other threads read parts that fit together.
+    """
 
     state: State = "pending"
     message: str = ""  # what it waits for, or why it failed
@@ -39,7 +42,7 @@ class TaskStatus(NamedTuple):
 
 
 class UpdatePolicy(NamedTuple):
-    """What a new version of a container has to achieve in its trial, or be rolled back."""
+    """The conditions, such as how long to run, that an updated container must meet or be rolled back."""
 
     seconds: float  # how long it has to run
     has_to_end: bool  # whether it has to exit with code 0, as the previous version of the job did
@@ -263,7 +266,10 @@ class Task:
 
 
 class Tasks:
-    """The latest task of each workload. When the status of one changes, ``changed`` is notified and ``news`` set."""
+    """A node's table of the threads that deploy, watch or delete its workloads.
+
+    The latest task of each workload. When the status of one changes, ``changed`` is notified and ``news`` set.
+    """
 
     def __init__(self, changed: threading.Condition, news: threading.Event) -> None:
         self._tasks: dict[str, Task] = {}

@@ -29,7 +29,7 @@ GROUP BY service, address, protocol, port ORDER BY sum(d.sent) DESC
 
 @dataclass(frozen=True, slots=True)
 class TrafficDestination:
-    """What one service has sent to one port on the internet."""
+    """The packets and bytes that one service has sent to one address and port on the internet."""
 
     service: str  # its name or its id; for a peer of the tunnel, its address in the network
     address: str

@@ -33,7 +33,7 @@ class _CounterReading(NamedTuple):
 
 
 class TrafficRecorder:
-    """Records what apps send, and where to.
+    """Records how much network traffic the apps on a node send, and to which addresses.
 
     Thread-safe. Failures are only logged: the kernel keeps what was not saved for the next attempt.
     """

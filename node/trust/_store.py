@@ -38,7 +38,7 @@ _TEXT = "SELECT number, signature, digest, issued, since, json FROM reservation"
 
 
 class ReservationIdentity(NamedTuple):
-    """Identifies a reservation. The id alone does not, because an outdated store can reuse ids."""
+    """A reservation's id, customer and creation time, as a server with an outdated database can reuse ids."""
 
     reservation_id: int
     tid: int
@@ -46,7 +46,7 @@ class ReservationIdentity(NamedTuple):
 
 
 class SignedText(NamedTuple):
-    """A signed text of a reservation."""
+    """A node's stored copy of the JSON that a customer has signed for a reservation, with the signature."""
 
     number: int
     signature: str
@@ -67,7 +67,10 @@ class PinnedKey(NamedTuple):
 
 
 class TrustStore:
-    """The node's database of pinned keys and signed texts. Use it inside `transaction`, from one thread at a time."""
+    """A node's SQLite database of customers' pinned public keys and the reservations that they have signed.
+
+    The node's database of pinned keys and signed texts. Use it inside `transaction`, from one thread at a time.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._path = folder / TRUST_FILE

@@ -47,7 +47,10 @@ def name_index(digest: str, suffix: str = _COMPLETE) -> str:
 
 @dataclass(frozen=True, slots=True)
 class FolderStore:
-    """The folders in a code volume. New files get the UID ``_owner``. One thread at a time may add files."""
+    """The content-addressed storage on a node for the folders that a customer has uploaded for an app.
+
+    The folders in a code volume. New files get the UID ``_owner``. One thread at a time may add files.
+    """
 
     _volume: Path
     _owner: int

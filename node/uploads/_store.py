@@ -39,7 +39,7 @@ _MAX_IMAGES = 512
 
 
 class DamagedBlob(Exception):
-    """An uploaded file is missing, is no regular file, or does not have the content that its name says."""
+    """Raised when an uploaded file is missing, is no regular file, or does not match the digest in its name."""
 
 
 def name_manifest(digest: str) -> str:
@@ -53,7 +53,10 @@ def _name_blob(digest: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class ImageStore:
-    """The images in a folder. New files get the UID ``_owner``. One thread at a time may add files."""
+    """The content-addressed storage on a node for the container images that a customer has uploaded.
+
+    The images in a folder. New files get the UID ``_owner``. One thread at a time may add files.
+    """
 
     _folder: Path
     _owner: int

@@ -20,7 +20,7 @@ _NO_DIGEST = "".zfill(32)
 
 
 class BuildRecord(NamedTuple):
-    """What a signed text notes of the build of one container's image."""
+    """The notes in a signed reservation on how one container's image was built, for later revisions."""
 
     code_folders: tuple[str, ...] = ()  # where its Compose file mounts the code; these mounts are left out, or copied
     variables: tuple[str, ...] = ()  # the names of those that gave a value to its build

@@ -53,7 +53,7 @@ class DataLocation(NamedTuple):
 
 
 class DataMove(NamedTuple):
-    """A path of the container whose data gets another place."""
+    """A planned move of the data at one container path, from one volume, folder or disk to another."""
 
     path: str
     source: DataLocation

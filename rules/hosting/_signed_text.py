@@ -52,7 +52,7 @@ _EXPECTED = {
 
 
 class RevisionHeader(msgspec.Struct, frozen=True):
-    """What a revision says about itself."""
+    """The header fields of a signed revision: its number, its base's digest, its time, and volumes to delete."""
 
     revision: Annotated[int, msgspec.Meta(ge=2, lt=2**31)]
     base: Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{64}$")]
@@ -61,7 +61,7 @@ class RevisionHeader(msgspec.Struct, frozen=True):
 
 
 class ExtraFields(msgspec.Struct, frozen=True):
-    """The fields of a signed text that the models do not have."""
+    """The fields of a reservation's signed JSON that the models do not have, such as name, options and sites."""
 
     name: str = ""
     options: Options = ()
@@ -73,7 +73,7 @@ class ExtraFields(msgspec.Struct, frozen=True):
 
 
 class SharedFolders(msgspec.Struct, frozen=True):
-    """What a text says about the folders of its customer's own server."""
+    """The folders of the customer's own server that a signed reservation shares, and those that it lacks."""
 
     share: tuple[str, ...] = ()  # those that the customer shares; a later mount in one of them is shared, too
     missing_folders: Mapping[str, Mapping[str, str]] = {}  # those left on an earlier server, by service and mount point

@@ -23,7 +23,7 @@ _HOST_NAME = r"([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z]([a-z0-9-]{0,61}[a-z0
 
 
 class PublishedRoute(msgspec.Struct, frozen=True):
-    """A name as its gateway gets it, in ``content.publish`` of a network."""
+    """A gateway's route from a public name to an address and a port, in ``content.publish`` of a network."""
 
     name: str
     address: str  # of the container in that network

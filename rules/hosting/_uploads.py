@@ -69,14 +69,14 @@ class ImageManifest(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_
 
 
 class CodeReport(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a node reports of the code volume of an app."""
+    """A node's report on the volume with an app's uploaded images and folders: which of them are complete."""
 
     images: Mapping[str, int] = {}  # the bytes of each complete image and folder index, by its digest
     is_stalled: bool = False  # whether a signed one is missing, and nobody is uploading it
 
 
 class _VolumeData(msgspec.Struct):
-    """The ``data_json`` in the result of the volume with an app's uploads."""
+    """The parsed ``data_json`` of a node's result for the volume that holds an app's uploads."""
 
     report: CodeReport = msgspec.field(name=CODE_REPORT)
 

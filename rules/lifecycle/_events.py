@@ -14,27 +14,30 @@ from ..reservation._terms import Approval, AutoAcceptance, NodePause
 
 
 class ReservationEvent(msgspec.Struct, frozen=True):
-    """Something that happens to a reservation, which `apply` takes."""
+    """The base of the events that `apply` feeds into the state machine of a reservation."""
 
     name: ClassVar[str]  # as in the table of states
 
 
 class Registered(ReservationEvent, frozen=True):
-    """A checked reservation was registered, with or without its customer's signature. Only `open_case` creates it."""
+    """The first event of a reservation.
+
+    A checked reservation was registered, with or without its customer's signature. Only `open_case` creates it.
+    """
 
     name = "register"
     customer_signed: bool
 
 
 class CustomerSigned(ReservationEvent, frozen=True):
-    """The customer signed; the signature is a hex string."""
+    """The event that the customer has signed a reservation; the signature is a hex string."""
 
     name = "sign_customer"
     signature: str
 
 
 class Signed(ReservationEvent, frozen=True):
-    """A user signed for one purpose; ``entry`` is what the reservation keeps of the signature."""
+    """The base of the events in which a user signs for one purpose; the reservation keeps ``entry``."""
 
     purpose: ClassVar[Purpose]
     tid: int
@@ -47,28 +50,31 @@ class Signed(ReservationEvent, frozen=True):
 
 
 class ProvisionSigned(Signed, frozen=True):
-    """A co-signer signed for provisioning."""
+    """The event that a co-signer has signed for the provisioning of a reservation."""
 
     name = "sign_provision"
     purpose = Purpose.provision
 
 
 class FarmerSigned(Signed, frozen=True):
-    """A farmer signed, to confirm the payment."""
+    """The event that a farmer has signed a reservation, to confirm its payment."""
 
     name = "sign_farmer"
     purpose = Purpose.farmer
 
 
 class DeleteSigned(Signed, frozen=True):
-    """A user signed for deletion."""
+    """The event that a user has signed for the deletion of a reservation."""
 
     name = "sign_delete"
     purpose = Purpose.delete
 
 
 class Answered(ReservationEvent, frozen=True):
-    """A user requested, approved, confirmed or declined an extension. Number 0 declines the reservation itself."""
+    """The event for a signature about the extension of a reservation.
+
+    A user requested, approved, confirmed or declined an extension. Number 0 declines the reservation itself.
+    """
 
     purpose: Purpose  # ``extend``, ``extend-paid`` or ``decline``; ``renew`` for a standing signature
     answer: Approval
@@ -81,13 +87,13 @@ class Answered(ReservationEvent, frozen=True):
 
 
 class RenewalRequested(Answered, frozen=True):
-    """The server requests an extension, with the customer's standing signature."""
+    """The event that the server requests a reservation's extension, with the customer's standing signature."""
 
     name = "renewal"
 
 
 class Proposed(ReservationEvent, frozen=True):
-    """The customer signed a revision, which passed `check_revision`."""
+    """The event that the customer has signed a revision of a reservation, which passed `check_revision`."""
 
     name = "reservation_change"
     proposal: PendingRevision
@@ -97,7 +103,7 @@ class Proposed(ReservationEvent, frozen=True):
 
 
 class RevisionAnswered(ReservationEvent, frozen=True):
-    """A user approved a revision, confirmed the payment of its added capacity, or declined it."""
+    """The event that a user approved a revision, confirmed the payment of its added capacity, or declined it."""
 
     purpose: Purpose  # ``change``, ``change-paid`` or ``decline``
     answer: Approval  # with the number of the revision
@@ -109,20 +115,20 @@ class RevisionAnswered(ReservationEvent, frozen=True):
 
 
 class Accepted(ReservationEvent, frozen=True):
-    """A farmer's rule accepts the reservation, an extension, or added capacity."""
+    """The event that a farmer's rule automatically accepts a reservation, an extension, or added capacity."""
 
     name = "accept_rule"
     acceptance: AutoAcceptance
 
 
 class CreditDrawn(Accepted, frozen=True):
-    """A balance pays for what has run on credit. Its acceptance replaces the earlier one."""
+    """The event that a prepaid balance pays for what ran on credit. Its acceptance replaces the earlier one."""
 
     revision: int  # that added the capacity; 0 for the reservation itself, and for an extension
 
 
 class Retried(ReservationEvent, frozen=True):
-    """The customer retries a failed workload."""
+    """The event that the customer retries a failed workload."""
 
     name = "workload_retry"
     workload_id: int
@@ -130,7 +136,7 @@ class Retried(ReservationEvent, frozen=True):
 
 
 class PaymentReturned(ReservationEvent, frozen=True):
-    """The customer confirmed a farmer's refund."""
+    """The event that the customer has confirmed a farmer's refund."""
 
     name = "payment_returned"
     farmer_tid: int
@@ -139,7 +145,7 @@ class PaymentReturned(ReservationEvent, frozen=True):
 
 
 class NodeLost(ReservationEvent, frozen=True):
-    """A node was marked as lost."""
+    """The event that a node of a reservation was marked as lost."""
 
     name = "node_lost"
     node_id: str
@@ -147,14 +153,14 @@ class NodeLost(ReservationEvent, frozen=True):
 
 
 class NodeFound(ReservationEvent, frozen=True):
-    """A lost node is back: it polled with its login, or sent a signed result."""
+    """The event that a lost node is back: it polled with its login, or sent a signed result."""
 
     name = "node_found"
     node_id: str
 
 
 class NodePaused(ReservationEvent, frozen=True):
-    """A farmer told the customers of a node why it is paused, or resumed it."""
+    """The event that a farmer has told a node's customers why the node is paused, or has resumed the node."""
 
     name = "nodes_pause"
     node_id: str
@@ -162,7 +168,7 @@ class NodePaused(ReservationEvent, frozen=True):
 
 
 class CustomerRefused(ReservationEvent, frozen=True):
-    """A farm refuses the customer, or no longer does."""
+    """The event that a farm now refuses the customer of a reservation, or no longer does."""
 
     name = "farms_accept"
     node_ids: frozenset[str]  # all of that farm
@@ -170,7 +176,7 @@ class CustomerRefused(ReservationEvent, frozen=True):
 
 
 class Suspended(ReservationEvent, frozen=True):
-    """A farmer suspends her part, or the operator all parts."""
+    """The event that a farmer suspends a reservation on that farmer's nodes, or the operator on all nodes."""
 
     name = "sign_suspend"
     tid: int  # 0 for the operator
@@ -181,7 +187,7 @@ class Suspended(ReservationEvent, frozen=True):
 
 
 class Resumed(ReservationEvent, frozen=True):
-    """A farmer resumes her part, or the operator all parts."""
+    """The event that a farmer resumes a reservation on that farmer's nodes, or the operator on all nodes."""
 
     name = "sign_resume"
     tid: int  # 0 for the operator
@@ -189,13 +195,13 @@ class Resumed(ReservationEvent, frozen=True):
 
 
 class OperatorDeleted(ReservationEvent, frozen=True):
-    """The operator decided to delete the reservation."""
+    """The event that the operator has decided to delete a reservation."""
 
     name = "operator_delete"
 
 
 class Reported(ReservationEvent, frozen=True):
-    """A node reported on a workload; ``result`` is what the reservation keeps of it."""
+    """The base of the events in which a node reports on a workload; the reservation keeps ``result``."""
 
     workload_id: int
     node_id: str
@@ -208,26 +214,26 @@ class Reported(ReservationEvent, frozen=True):
 
 
 class ResultReported(Reported, frozen=True):
-    """A node sent a result, which can say that the workload is deleted."""
+    """The event that a node has sent a workload's result, which can say that the workload is deleted."""
 
     name = "set_workload_result"
     epoch: int = 0  # Unix time by the clock; the time of deadlines can be behind it
 
 
 class WorkloadDeleted(Reported, frozen=True):
-    """A node reported that it has deleted a workload."""
+    """The event that a node has reported the deletion of a workload."""
 
     name = "workload_deleted"
 
 
 class DeadlinePassed(ReservationEvent, frozen=True):
-    """Time has passed. Has no effect if no deadline is due."""
+    """The event that time has passed for a reservation. It has no effect if no deadline is due."""
 
     name = "deadline"
 
 
 class ClockConfirmed(ReservationEvent, frozen=True):
-    """The operator confirmed the clock after an outage, so the time of deadlines skips ``gap`` seconds."""
+    """The event that the operator confirmed the clock after an outage; deadline time skips ``gap`` seconds."""
 
     name = "clock_confirm"
     gap: int

@@ -5,7 +5,7 @@ from typing import Final, Literal, NamedTuple, Self
 
 
 class FreeWords(NamedTuple):
-    """The words of a farmer's task if nothing has to be paid."""
+    """The display texts for a farmer's to-do about a reservation that costs nothing."""
 
     action: str
     title: str

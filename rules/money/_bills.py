@@ -29,7 +29,7 @@ _WHOLE = f"{1:.15f}"  # stands for the amount at a farm without prices, so that 
 
 
 class PaymentState(StrEnum):
-    """Whether a payment was made."""
+    """The state of a payment to a farmer: due, paid, on credit, free or prepaid."""
 
     due = "due"  # the reservation, extension or revision waits for it
     paid = "paid"  # its farmer has confirmed it
@@ -53,7 +53,7 @@ class BillingPeriod(msgspec.Struct, frozen=True):
 
 
 class Bill(NamedTuple):
-    """The price of a period at one farm."""
+    """The price of one billing period of a reservation at one farm."""
 
     period: BillingPeriod
     price: Price

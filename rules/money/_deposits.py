@@ -23,7 +23,7 @@ _Id = Annotated[int, msgspec.Meta(ge=1, lt=NOT_SET)]
 
 
 class Deposit(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Money that a farmer has received from a customer. A negative amount was returned to her."""
+    """Money that a farmer has received from a customer. A negative amount was returned to the customer."""
 
     farmer_tid: _Id
     farm_id: _Id

@@ -12,7 +12,10 @@ from ._payments import Payment, build_payment
 
 
 class BalanceKey(NamedTuple):
-    """Whose a balance is. It is the farmer's and not the farm's, as the buyer of a farm has not received the money."""
+    """The key of a prepaid balance: its farmer, its customer and its currency.
+
+    Whose a balance is. It is the farmer's and not the farm's, as the buyer of a farm has not received the money.
+    """
 
     farmer_tid: int
     customer_tid: int

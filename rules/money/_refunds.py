@@ -37,7 +37,7 @@ class Refund(msgspec.Struct, frozen=True):
 
 
 class BillSplit(NamedTuple):
-    """The parts of a bill, in the smallest unit of its currency."""
+    """A bill split into used, remaining, forfeited, owed and returned amounts, in the smallest currency unit."""
 
     ran: int
     remaining: int
@@ -57,7 +57,7 @@ class _Weights(NamedTuple):
 
 
 class _End(NamedTuple):
-    """How a period ends on one node. The time between its two moments is forfeited."""
+    """When a billing period stops on one node, and when its refund begins. The time between is forfeited."""
 
     runs_until: int
     owed_from: int

@@ -79,7 +79,7 @@ def find_last_sound[AnySnapshot: _Marked](snapshots: Sequence[AnySnapshot]) -> A
 
 
 class BackupReport(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The field ``backup`` in the ``data_json`` of a backup container's result."""
+    """A node's report on an app's backups: ``backup`` in the ``data_json`` of the backup container's result."""
 
     reservation_id: int
     repository: str  # the option ``backup.to`` that the snapshots belong to
@@ -91,14 +91,14 @@ class BackupReport(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class EarlierRepository(msgspec.Struct, frozen=True):
-    """A repository that an app no longer writes to, with the last list of its snapshots."""
+    """A restic repository that an app no longer backs up to, with the last list of its snapshots."""
 
     repository: str
     snapshots: tuple[Snapshot, ...]
 
 
 class BackupRecord(msgspec.Struct, frozen=True, array_like=True):
-    """What the server keeps of the reports. It outlives the backup container and its results."""
+    """The server's stored record of an app's backup reports. It outlives the backup container and its results."""
 
     period: int = 0  # the seconds between two backups; 0 while none are expected
     counted_from: int = 0  # the last snapshot, or since when backups are expected, in the time of deadlines
@@ -112,7 +112,7 @@ class BackupRecord(msgspec.Struct, frozen=True, array_like=True):
 
 
 class EarlierRevisionText(msgspec.Struct, frozen=True):
-    """A signed text that some services still run, as a later revision has failed or waits."""
+    """The signed JSON of an earlier revision that some services still run, as a later one has failed or waits."""
 
     revision: int
     json: str
@@ -121,7 +121,7 @@ class EarlierRevisionText(msgspec.Struct, frozen=True):
 
 
 class SnapshotManifest(msgspec.Struct, frozen=True):
-    """The app that a snapshot belongs to. With it, a restore needs no record of the server."""
+    """A restic snapshot's description of its app, with which a restore needs no record of the server."""
 
     reservation_id: int
     customer_tid: int

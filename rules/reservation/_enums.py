@@ -31,7 +31,7 @@ class ResultState(IntEnum):
 
 
 class WorkloadKind(IntEnum):
-    """The kind of a workload, numbered as in its envelope."""
+    """The kind of a workload (zdb, container, volume, network or kubernetes), numbered as in its envelope."""
 
     zdb = 0
     container = 1

@@ -16,7 +16,7 @@ LENGTH_BYTES = 8  # of the number that precedes each file in an upload
 
 
 class FileVersion(NamedTuple):
-    """One version of a customer's file."""
+    """The content digest and the permission bits of one version of a customer's uploaded file."""
 
     digest: Annotated[str, msgspec.Meta(pattern=r"\A[0-9a-f]{32}\Z")]  # from `FileHash`
     mode: Annotated[int, msgspec.Meta(ge=0, le=0o777)]

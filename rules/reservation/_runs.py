@@ -17,7 +17,7 @@ _Number = Annotated[int, msgspec.Meta(ge=0, lt=2**32)]
 
 
 class Exit(msgspec.Struct, frozen=True, omit_defaults=True):
-    """An end of a program that nobody has asked for."""
+    """The record of an exit of a container's program that nobody asked for: its time, code and cause."""
 
     time: _Number
     code: Annotated[int, msgspec.Meta(ge=0, le=255)] | None = None  # None if its machine went down
@@ -44,7 +44,7 @@ class RunHistory(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class _ResultData(msgspec.Struct):
-    """The field with the starts and exits in the ``data_json`` of a container's result."""
+    """A node's result ``data_json``, parsed only for the starts and exits of the container."""
 
     runs: RunHistory | None = msgspec.field(default=None, name=RUNS_FIELD)
 

@@ -18,7 +18,10 @@ _MAX_SLUG = 100  # characters of a path in the name of its folder
 
 
 class FolderTransfer(NamedTuple):
-    """A path of a service whose data is, or was, on the container's own disk."""
+    """The source in a snapshot, and the target at a restore, of one folder of a service.
+
+    A path of a service whose data is, or was, on the container's own disk.
+    """
 
     path: str
     source: DataLocation  # in the snapshot
@@ -49,7 +52,7 @@ class _Options(msgspec.Struct):
 
 
 class _Text(msgspec.Struct):
-    """The mounts in a signed text of any version."""
+    """A reservation's signed JSON of any version, parsed only for the mounts and options that backups need."""
 
     containers: list[_Container] | None = None
     options: list[_Options] | None = None

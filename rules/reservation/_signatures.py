@@ -40,7 +40,7 @@ HEX_SIGNATURE = re.compile(r"[0-9a-fA-F]{128}")
 
 
 class Verification(msgspec.Struct, frozen=True):
-    """Whether a signature verified; it is true if it did."""
+    """The result of verifying a signature; the object is truthy if the signature is valid."""
 
     form: Form | None  # the form of the bytes it verified for; None if it did not
     digest: bytes  # SHA-256 of the 64 bytes of the signature; empty if the text is not a signature

@@ -57,7 +57,7 @@ class ProgressMessage(NamedTuple):
 
 
 class WorkloadRef(msgspec.Struct, frozen=True):
-    """A workload, with its kind and its path in the data."""
+    """A reference to one workload of a reservation, with its kind and its field path in the reservation's data."""
 
     kind: WorkloadKind
     path: str  # its path, such as ``data_reservation.zdbs[0]``
@@ -129,7 +129,7 @@ class PendingRevision(msgspec.Struct, frozen=True):
 
 
 class ReservationState(msgspec.Struct, frozen=True, gc=False):
-    """A reservation, with what the server knows about it. The rules are functions of this, and call it ``case``."""
+    """The whole server-side state of a reservation. The rules are functions of it, and call it ``case``."""
 
     reservation: Reservation  # immutable; it has the data of the current revision
     farmers: tuple[int, ...] = ()  # the threebot ids of the farmers whose nodes it uses, as they were at registration

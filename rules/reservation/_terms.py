@@ -109,7 +109,7 @@ class CapacityIncrease(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Suspension(msgspec.Struct, frozen=True, array_like=True):
-    """A stop of the part at one farmer, which no extension undoes."""
+    """The record of a reservation's suspension on one farmer's nodes, which no extension undoes."""
 
     farmer: int
     since: int  # by the time of deadlines
@@ -123,7 +123,7 @@ class Suspension(msgspec.Struct, frozen=True, array_like=True):
 
 
 class NodePause(msgspec.Struct, frozen=True, array_like=True):
-    """What a farmer tells the customers of a node that she has paused."""
+    """A farmer's notice to the customers of a paused node: the reason, and when the node retires, if it does."""
 
     reason: str
     retires: int = 0  # from when nothing runs on the node, in Unix time; 0 for never
@@ -154,7 +154,7 @@ class RevisionSummary(msgspec.Struct, frozen=True, array_like=True):
 
 
 class RenewalConsent(msgspec.Struct, frozen=True, array_like=True):
-    """A standing signature for renewals."""
+    """A signer's standing signature that lets the server renew a reservation up to a given end."""
 
     number: int  # it rises with each signature of its signer; 0 for that of an order which renews from a balance
     until: int  # the latest end that the signer agrees to; 0 after a withdrawal
@@ -162,7 +162,7 @@ class RenewalConsent(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Renewal(msgspec.Struct, frozen=True, array_like=True):
-    """Who has agreed to renewals, and what became of the latest one."""
+    """A reservation's record of automatic renewals: who has agreed to them, and what became of the latest one."""
 
     consents: Mapping[int, RenewalConsent] = {}  # by signer
     declines: Mapping[int, tuple[Approval, int]] = {}  # by farmer, each with the end of that part at that time
@@ -174,7 +174,7 @@ class Renewal(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ProgressPhase(NamedTuple):
-    """What a node has sent with its progress message for a workload."""
+    """The phase and the running revision that a node has sent with its progress message for a workload."""
 
     phase: str = ""
     running_revision: int = 0

@@ -14,7 +14,7 @@ _JUST_NOW = 120  # seconds
 
 
 class BackupStatus(msgspec.Struct, frozen=True):
-    """The field ``backup`` of a status, which ``models/_replies.toml`` describes."""
+    """The state of an app's backups, as the field ``backup`` of a status; see ``models/_replies.toml``."""
 
     workload_id: str = ""
     repository: str = ""

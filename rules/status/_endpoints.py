@@ -15,7 +15,7 @@ _Workload = WorkloadStatus | StatusWorkload
 
 
 class PublicName(NamedTuple):
-    """A name that a gateway publishes."""
+    """A domain name under which a gateway publishes an app, and whether the app answers there now."""
 
     site: SiteStatus | StatusSite
     is_open: bool  # whether visitors get an answer of the app now
@@ -40,14 +40,14 @@ class OpenPort(NamedTuple):
 
 
 class WorkloadAddress(NamedTuple):
-    """Where a running workload answers, as `answers_at` writes it."""
+    """A running workload, with a URL or an IP address at which it answers, as `answers_at` writes it."""
 
     workload: _Workload
     text: str
 
 
 class AppEndpoints(NamedTuple):
-    """The ways into an app: its public names, open ports and addresses. Everybody can take the first three."""
+    """An app's domain names, open ports and public addresses, for everybody, and its private addresses."""
 
     names: list[PublicName]
     ports: list[OpenPort]

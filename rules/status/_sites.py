@@ -14,7 +14,7 @@ from ._workloads import WorkloadStatus
 
 
 class SiteStatus(msgspec.Struct, frozen=True):
-    """The status of a published name."""
+    """The status of a domain name under which a gateway publishes a container."""
 
     name: str
     url: str

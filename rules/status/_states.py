@@ -59,7 +59,7 @@ _OF_STATUS = {
 
 
 class AppStates(NamedTuple):
-    """How an app and its workloads are doing."""
+    """The run state of an app, such as running or stopped, and the state and status of each of its workloads."""
 
     app: RunState
     statuses: Sequence[WorkloadStatus]  # as `statuses_of` returns them

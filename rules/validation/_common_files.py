@@ -32,7 +32,7 @@ class _FileWriter(NamedTuple):
 
 
 class ConflictingWriters(NamedTuple):
-    """Two services that write one file."""
+    """Two services that write one mounted database file, each with a write-ahead log of its own."""
 
     first: _FileWriter
     second: _FileWriter

@@ -33,7 +33,7 @@ _NO_TRANSACTION = (
 
 @dataclass
 class RedisRefusal(Exception):
-    """An error with the code by which Redis libraries know it."""
+    """Raised when the server refuses a Redis command, with the error code by which Redis libraries know it."""
 
     code: str
     error: WorkloadManagerError

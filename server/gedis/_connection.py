@@ -33,7 +33,7 @@ _STRANGER_IDLE_TIMEOUT = 60  # seconds; idle strangers must not use up the conne
 
 
 class GedisConnections:
-    """The open connections of a server, and the memory that they hold together."""
+    """The server's open connections of the Redis protocol, and the memory that they hold together."""
 
     def __init__(self, state: ServerState) -> None:
         self.state = state
@@ -92,7 +92,7 @@ class GedisConnections:
 
 
 class GedisConnection(asyncio.Protocol):
-    """Answers the commands of one connection.
+    """The asyncio protocol that answers the Redis commands of one client connection.
 
     A command starts when no other is pending, or only commands of the same call, since an actor handles its messages in
     order. So a pipeline has the same results as commands that are sent one by one. The event loop calls all

@@ -134,7 +134,7 @@ _MAX_NUMBER_LENGTH = 19
 
 
 class Format(StrEnum):
-    """A format of payloads and replies (``docs/http.md``, "Redis formats")."""
+    """The encoding of payloads and replies over the Redis protocol (``docs/http.md``, "Redis formats")."""
 
     auto = "auto"  # detected by the first byte of the payload; the reply has the same format
     json = "json"
@@ -142,7 +142,7 @@ class Format(StrEnum):
 
 
 class Payload(msgspec.Struct, frozen=True):
-    """The arguments of a command."""
+    """The arguments of a call that arrived as a Redis command, with the encoder for its reply."""
 
     arguments: Mapping[str, Any]
     text: bytes  # the payload itself if it is JSON; else empty

@@ -37,7 +37,7 @@ _FIRST_POLL = b"default.workload_manager.workloads_list"
 
 
 class PendingCommand(msgspec.Struct, eq=False):
-    """A command without a reply yet. An actor sets its answer here, from its own thread."""
+    """A Redis command without a reply yet. An actor sets its answer here, from the actor's own thread."""
 
     reply: bytes = b""  # empty until there is an answer
     actor: str = ""  # the name of the actor in the process
@@ -59,7 +59,7 @@ class PendingCommand(msgspec.Struct, eq=False):
 
 
 class GedisSession:
-    """The state of one connection."""
+    """The session of one Redis protocol connection: who is logged in, and how its commands reach actors."""
 
     def __init__(self, state: ServerState, host: str, anonymous: Caller, slot: ConnectionSlot) -> None:
         self.state = state

@@ -38,7 +38,7 @@ _TAKE_WORK = ("set_workload_result", "workload_deleted", ASSUMED)
 
 
 class StreamEvent(NamedTuple):
-    """An event, and the objects that it concerns.
+    """A server-sent event, with the reservation, the customer and the nodes that it concerns.
 
     Its name is ``reservation``, ``work`` (the queue of a node changed), ``node`` (a node went offline or polls again)
     or ``refresh`` (events may be missing).
@@ -55,7 +55,7 @@ REFRESH = StreamEvent("refresh")
 
 
 class EventLog:
-    """The latest events, numbered consecutively.
+    """The in-memory buffer of the latest server-sent events, numbered consecutively.
 
     All streams share them. They are made in threads, as reading the store can block.
     """
@@ -171,7 +171,10 @@ def _of_node(name: str, node_id: str, **fields: int) -> StreamEvent:
 
 
 class StreamFilter(NamedTuple):
-    """The caller of a stream and its filters. Without filters, it gets all events that the caller may see."""
+    """The filter that selects the server-sent events for one client's stream.
+
+    The caller of a stream and its filters. Without filters, it gets all events that the caller may see.
+    """
 
     caller: Caller
     reservation_id: int = 0

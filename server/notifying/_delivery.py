@@ -31,7 +31,10 @@ class NewsItem(NamedTuple):
 
 
 class Incident(msgspec.Struct, frozen=True, array_like=True):
-    """A service that has failed. It is kept for a day after its recovery. Stored by field position."""
+    """The notifier's record of the failure of a service in an app.
+
+    A service that has failed. It is kept for a day after its recovery. Stored by field position.
+    """
 
     reservation_id: int
     workload_id: int
@@ -44,7 +47,10 @@ class Incident(msgspec.Struct, frozen=True, array_like=True):
 
 
 class MessageRate(NamedTuple):
-    """A token bucket (GCRA). Its state, ``used``, is the Unix time at which the bucket is full again."""
+    """A rate limit for notifications.
+
+    A token bucket (GCRA). Its state, ``used``, is the Unix time at which the bucket is full again.
+    """
 
     interval: int  # seconds in which one token is refilled
     burst: int  # how many can be sent at once
@@ -64,7 +70,7 @@ _UNCONFIRMED_RATE = MessageRate(30, 120)  # for all unconfirmed addresses togeth
 
 
 class DeliveryState(msgspec.Struct, frozen=True, array_like=True):
-    """The delivery state of one user: topics already sent, rate limit, and retries. Stored by field position."""
+    """One user's notification state: topics already sent, rate limit, and retries. Stored by field position."""
 
     topics: frozenset[Topic] = frozenset()
     claimed_until: int = 0  # a lease: one server is sending, and others wait until then

@@ -37,7 +37,7 @@ _VERBS = {FAILED: "failed", FAILED_AGAIN: "failed again", STAYS_DOWN: "is still 
 
 
 class _Service(NamedTuple):
-    """A container that should run."""
+    """The status, state and exits of a container that should run, which the notifier watches for failures."""
 
     status: WorkloadStatus
     state: RunState

@@ -78,7 +78,7 @@ _BEFORE_END = {"", *(state.name for state in (*SIGNING, NextAction.deploy))}
 
 
 class _Cursor(msgspec.Struct, frozen=True, array_like=True):
-    """How far the histories were read."""
+    """The stored position up to which the notifier has read the histories of reservations."""
 
     begun: int  # when they were read for the first time, in Unix time
     commit: int | None = None  # for `Reader.changed_since`

@@ -72,7 +72,7 @@ _WITHOUT_REFUND = (RUNS, NOT_RENEWED, *FARMER_NEWS, *REVISION_NEWS, *INCIDENT_NE
 
 
 class _Due(NamedTuple):
-    """What has changed for a user, and may need a message."""
+    """The reservations and node tasks that have changed for one user, and may need a notification."""
 
     reservation_ids: Collection[int]  # those whose tasks changed; 0 stands for nodes and balances
     nodes: Mapping[Topic, NodeTask]  # what the person has to do about nodes
@@ -123,7 +123,7 @@ def _endings(delivery: DeliveryState) -> list[NewsItem]:
 
 
 class Notifier(pykka.ThreadingActor):
-    """Compares the current tasks and news with each user's `DeliveryState`, and sends what is new.
+    """The actor that notifies users of the tasks and news that their `DeliveryState` does not have yet.
 
     Each service has a thread of its own, so that one that does not answer delays no other.
 

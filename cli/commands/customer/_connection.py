@@ -38,7 +38,10 @@ def gwid_of(session: Session, text: str) -> str:
 
 @dataclass
 class WorkloadArgument:
-    """A workload as it was typed, with the value of ``--key``. Each part is looked up at its first use."""
+    """A command-line argument that names a workload, and resolves to its global id and an SSH connection.
+
+    A workload as it was typed, with the value of ``--key``. Each part is looked up at its first use.
+    """
 
     session: Session
     text: str

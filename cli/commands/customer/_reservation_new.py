@@ -169,7 +169,7 @@ def _draft(session: Session, customer_tid: int, requirements: drafts.Requirement
 
 
 class NewFiles(NamedTuple):
-    """The files that ``reservation new`` writes."""
+    """The paths of the order file and the WireGuard configuration that ``reservation new`` writes."""
 
     order: str
     form: str  # the format of the order file

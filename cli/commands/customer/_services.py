@@ -26,7 +26,7 @@ OneService = Annotated[str, Argument(metavar="SERVICE", help=SERVICE)]
 
 
 class ServiceSelection(NamedTuple):
-    """An app, and some of its services."""
+    """The app and the services that the arguments of a command such as ``ps`` or ``logs`` select."""
 
     reservation_id: int
     services: Sequence[str]  # their names or numbers as typed; empty for all

@@ -38,7 +38,7 @@ MAX_PORT = 65_535
 
 
 class WorkloadFilters(TypedDict):
-    """The arguments of `workloads_list` and `reservation_list` that the options give."""
+    """The command-line filters for listing workloads, as arguments of `workloads_list` and `reservation_list`."""
 
     node_id: str
     epoch: int

@@ -39,7 +39,10 @@ _NO_LIMIT = frozenset({"none", "no", "unlimited", "0"})
 
 @dataclass(frozen=True, kw_only=True)
 class RuleFlags:
-    """The options of ``farm add`` and ``farm edit`` that set the rule, as they were typed."""
+    """The command-line options for a farm's rule on which reservations start without the farmer's confirmation.
+
+    The options of ``farm add`` and ``farm edit`` that set the rule, as they were typed.
+    """
 
     prepaid: Annotated[bool | None, Option("--prepaid/--no-prepaid", help=PREPAID, show_default=False)] = None
     accept: Annotated[list[str] | None, Option(metavar="TID|NAME", help=ACCEPT)] = None
@@ -51,7 +54,10 @@ class RuleFlags:
 
 
 class RuleChanges(TypedDict, total=False):
-    """The arguments of `farms_accept` that the options give."""
+    """The changes to a farm's rule on which reservations start without the farmer's confirmation.
+
+    The arguments of `farms_accept` that the options give.
+    """
 
     add: list[int]
     remove: list[int]

@@ -30,7 +30,7 @@ _PART = re.compile(r"([a-z]+)\s*[=:]\s*([^=:;]+?)(?:[\s,;]+(?=[a-z]+\s*[=:])|[\s
 
 
 class FarmChanges(TypedDict, total=False):
-    """The arguments of `farms_edit` that the options give."""
+    """The changes to a farm's details and prices, from command-line options, as arguments of `farms_edit`."""
 
     name: str
     farmer_tid: int

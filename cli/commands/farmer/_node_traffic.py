@@ -24,7 +24,7 @@ MAX_SHOWN = 3  # destinations of each app
 
 
 class _TrafficMatch(NamedTuple):
-    """An app that has sent to the address that the farmer asks about."""
+    """A result of ``node traffic``: an app that has sent traffic to the address that the farmer asks about."""
 
     app: AppTraffic
     destination: TrafficDestination

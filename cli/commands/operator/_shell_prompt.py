@@ -31,7 +31,7 @@ WELCOME = """workloadmanager {version}
 
 
 class RawOutput(str):
-    """A string that the prompt shows without quotes, and with its colours."""
+    """A string that the interactive Python shell prints without quotes, and with its ANSI colours."""
 
     __slots__ = ()
 

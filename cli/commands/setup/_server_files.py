@@ -76,7 +76,9 @@ case " $RENEWED_DOMAINS " in *" {{host}} "*) exec systemctl try-restart {SERVICE
 
 
 class ServerInstallation:
-    """The server of a grid below a root folder, with what an earlier setup wrote there. Only `write` changes files.
+    """Checks and writes the files that make a machine the server of a grid, and starts the server with systemd.
+
+    The server of a grid below a root folder, with what an earlier setup wrote there. Only `write` changes files.
 
     Raises:
         InputError: a file of an earlier setup cannot be read.

@@ -73,7 +73,7 @@ WantedBy=multi-user.target
 
 
 class SingleHostChoices(msgspec.Struct, forbid_unknown_fields=True):
-    """The options of a single host that ``setup`` remembers for its next run."""
+    """The options that ``setup --single-host``, which puts a grid on one machine, saves for its next run."""
 
     version: str = ""  # of the package, at the last setup
     node: dict[str, Any] = {}  # the options of the node that were given, by their names in `NodeOptions`
@@ -81,7 +81,9 @@ class SingleHostChoices(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class SingleHost(ServerInstallation):
-    """The files of a whole grid on this machine, with what an earlier setup wrote.
+    """Writes the configuration files for ``setup --single-host``: a server and a gateway node on one machine.
+
+    The files of a whole grid on this machine, with what an earlier setup wrote.
 
     Raises:
         Conflict: the machine has a server that is not behind Caddy.

@@ -12,7 +12,7 @@ _POOL = "One disk for all new volumes and roots. A new host gets most of its fre
 
 @dataclass(frozen=True, kw_only=True)
 class SingleHostOptions(NodeOptions):
-    """The options of a node, with defaults for a small machine without a pool."""
+    """The node options of ``setup --single-host``, with defaults for a small machine without a storage pool."""
 
     overcommit: Annotated[int, Option(metavar="N", min=1, max=100, help=OVERCOMMIT)] = 4
     root_size: Annotated[str, Option(metavar="SIZE", help="The root file system of each container.")] = "1GiB"

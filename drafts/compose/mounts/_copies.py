@@ -29,7 +29,7 @@ _TOO_MUCH = Message(
 
 
 class CannotCopy(Exception):
-    """A mounted file or folder is too large to be sealed, or is not readable."""
+    """Raised when a mounted file or folder is unreadable, or too large to go encrypted into the reservation."""
 
 
 class FileCopier:

@@ -17,7 +17,7 @@ from ._bind import BindMount
 
 
 class EmptyFolders:
-    """Makes volumes of the mounted folders that are empty or missing.
+    """Gives a Compose service the empty folders inside its bind mounts, or notes those that it does not get.
 
     Adds them to services. `look_at` comes first, for each mount. ``mounts`` are the mount points of a service.
     """

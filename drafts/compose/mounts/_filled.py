@@ -23,7 +23,7 @@ _LOG_HEAD = 8  # bytes; they are zeros in a journal that SQLite only keeps for l
 
 
 class FilledVolumes:
-    """Makes volumes of the mounted folders, with the project's files in them.
+    """Turns a Compose project's bind mounts into volumes, which the node fills with the project's files.
 
     Adds these volumes, with their files. `look_at` comes first, for each mount that is not shared.
     """

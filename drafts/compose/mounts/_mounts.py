@@ -35,7 +35,7 @@ _DEPENDENCIES = ("node_modules", ".venv", "venv", "vendor", ".next", ".nuxt", "_
 
 
 class _Mount(NamedTuple):
-    """A mount of a service that is still to be added."""
+    """A parsed volume, config or secret entry of a Compose service, before it is added to the service."""
 
     part: SourceValue
     add: Callable[[str], None]  # adds it to the service, at its path in the container

@@ -18,7 +18,10 @@ _START = re.compile(r"\A(?:\.\.?/|~/)+")  # the part of a path that differs betw
 
 
 class HostFolderMounts:
-    """The shared folders of a project: those of the flags, or else of its key ``share``, or else the deployed ones."""
+    """Decides which bind mounts of a Compose project get real folders of the customer's own server.
+
+    The shared folders of a project: those of the flags, or else of its key ``share``, or else the deployed ones.
+    """
 
     def __init__(self, reader: ComposeReader, key: SourceValue, flags: Sequence[str]) -> None:
         self._reader = reader

@@ -27,7 +27,7 @@ _WAYS_ON = "share a folder of your own server, or fill a named volume with cp"
 
 
 class MountSize(NamedTuple):
-    """What a mount takes of the room for sealed files."""
+    """The paths and bytes of one mount's files, counted against the limit for files embedded in a reservation."""
 
     service: str
     paths: Sequence[str]
@@ -48,7 +48,7 @@ def _find_excess(demands: Sequence[MountSize]) -> str:
 
 
 class UploadPlanner:
-    """Chooses the mounts whose files are too large for the signed text, and are uploaded.
+    """Chooses the bind mounts whose files are too large for the signed reservation, and are uploaded instead.
 
     Call `choose`, then `add` for each chosen mount, and `finish` once the services have all their volumes.
     """

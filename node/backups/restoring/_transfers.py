@@ -26,7 +26,7 @@ from .._state import AnonymousVolume
 
 
 class SnapshotEntry(msgspec.Struct):
-    """A line of ``restic ls``: the snapshot, or one of its entries."""
+    """A parsed line of ``restic ls``, which describes the snapshot or one of its files or folders."""
 
     tags: tuple[str, ...] = ()
     path: str = ""
@@ -37,7 +37,10 @@ class SnapshotEntry(msgspec.Struct):
 
 
 class RestorePath(NamedTuple):
-    """A folder of a snapshot, and where it goes. The homes are names in `VOLUMES_FOLDER`."""
+    """Maps a folder of a backup snapshot to the volume or container folder into which it is restored.
+
+    A folder of a snapshot, and where it goes. The homes are names in `VOLUMES_FOLDER`.
+    """
 
     source: DataLocation
     target: DataLocation

@@ -31,11 +31,11 @@ _MAX_DELIVERED = 256
 
 
 class FileClash(RuntimeError):
-    """The customer and the program have both changed a file."""
+    """Raised when both the customer and the container's program have changed the same file in a volume."""
 
 
 class FileDelivery:
-    """Puts the project's files into the volumes of one version of a container.
+    """Puts the files of the customer's project into the volumes of a container that is about to start.
 
     The files of one version. ``options`` are unsealed; ``volumes`` are by id.
 

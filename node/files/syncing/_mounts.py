@@ -22,7 +22,9 @@ from ._sent_files import SentFiles
 
 
 class FilledMounts:
-    """The volumes of one version that get the project's files. ``options`` are unsealed; ``volumes`` are by id.
+    """Prepares those volume mounts of a container that are filled with files from the customer's project.
+
+    The volumes of one version that get the project's files. ``options`` are unsealed; ``volumes`` are by id.
 
     Its methods need the locks of the volumes, which a `FileDelivery` takes itself.
     """

@@ -9,7 +9,7 @@ ABSENT = ""
 
 
 class RecordedConflict(msgspec.Struct, frozen=True):
-    """A file of which there were two versions."""
+    """The stored record of a file in a volume on which the customer's project and the app disagreed."""
 
     path: str
     cause: ConflictCause
@@ -31,7 +31,7 @@ class RecordedConflict(msgspec.Struct, frozen=True):
 
 
 class MergeStep(msgspec.Struct, frozen=True):
-    """A change of one path, which only renames and deletes."""
+    """One recorded step of merging the customer's files into a volume, which renames or deletes at one path."""
 
     path: str
     source: str  # takes its place; empty to remove it
@@ -40,7 +40,10 @@ class MergeStep(msgspec.Struct, frozen=True):
 
 
 class VolumeRecord(msgspec.Struct, omit_defaults=True):
-    """The content of ``record.json``. Snapshots have it: do not rename its fields."""
+    """The record, stored in a volume, of which files from the customer's project were merged into the volume.
+
+    The content of ``record.json``. Snapshots have it: do not rename its fields.
+    """
 
     placed: dict[str, str] = {}  # the digest of the project's version of each file
     brought: dict[str, dict[str, str]] = {}  # the same by service, so that the restart of one undoes nothing

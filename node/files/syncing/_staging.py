@@ -19,7 +19,7 @@ STAGED = f"{RECORD_FOLDER}/new-"
 
 @dataclass(frozen=True, slots=True)
 class Stager:
-    """Writes the new files of one merge beside their places, before they are renamed.
+    """Writes the customer's new files to temporary paths in a volume, before a merge renames them into place.
 
     Stages the files of one merge. New ones get ``_owner``. The customer has changed the modes of ``_remoded``.
     """

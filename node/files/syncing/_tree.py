@@ -25,7 +25,7 @@ _NEW_FILE = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC
 
 @dataclass(frozen=True, slots=True)
 class Tree:
-    """The files below a folder. All paths are relative to it."""
+    """Reads and changes files in a volume by relative paths, without letting symbolic links lead outside."""
 
     root: Path
 

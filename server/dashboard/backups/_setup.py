@@ -57,7 +57,7 @@ def setup_page(page: PageRequest) -> PageData:
 
 
 class _SetupForm:
-    """What a customer has chosen.
+    """The dashboard form on which a customer turns an app's backups on, or changes their place and interval.
 
     Attributes:
         settings: those of the current revision; the defaults without a URL if backups are off.

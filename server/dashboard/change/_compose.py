@@ -37,7 +37,7 @@ def compose_page(page: PageRequest) -> PageData:
 
 
 class _FileForm:
-    """A pasted file with its variables, and what keeps it from being signed.
+    """The form that revises an app from a pasted Compose file and its variables, with what blocks signing.
 
     Attributes:
         errors: the validation errors by field id.

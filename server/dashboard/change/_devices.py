@@ -25,7 +25,7 @@ _MAX_INTERFACE_LENGTH = 15  # wg-quick names the interface after the file
 
 
 class ListedDevice(NamedTuple):
-    """A device in the list of an app."""
+    """A row in the dashboard's list of the devices (WireGuard peers) that can reach an app."""
 
     name: str
     added: int

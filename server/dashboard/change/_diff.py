@@ -50,7 +50,7 @@ _UNSHOWN = {
 
 
 class DiffRow(NamedTuple):
-    """One line of a field, before and after a revision."""
+    """A row in the dashboard's diff of a revision: one line of a workload's field, before and after."""
 
     label: str
     before: str = ""
@@ -65,7 +65,7 @@ class DiffRow(NamedTuple):
 
 
 class PartDiff(NamedTuple):
-    """What a revision does to one part of an app."""
+    """The dashboard's diff of what a revision does to one part of an app, such as a service or a disk."""
 
     icon: str
     name: str

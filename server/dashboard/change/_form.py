@@ -28,7 +28,7 @@ _FIELDS |= {"cpu": "cpu", "millicores": "cpu", "memory": "memory", "size": "size
 
 
 class ChangeForm:
-    """The current revision as form fields, the submitted values, and their validation errors.
+    """The dashboard form that edits an app: its current revision as fields, the submitted values, and errors.
 
     Attributes:
         services: the containers of the current revision by workload id, without the one for backups.

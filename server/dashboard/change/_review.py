@@ -322,7 +322,7 @@ def _too_late(page: PageRequest, growth: CapacityIncrease | None, tid: int) -> I
 
 
 class _Cost(NamedTuple):
-    """The price of a revision."""
+    """The price of a revision, as amounts and lines of text for its review page in the dashboard."""
 
     amounts: list[tuple[str, str]]  # who pays whom, and how much
     lines: list[str]

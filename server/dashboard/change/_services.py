@@ -14,7 +14,7 @@ _FRESH = (
 
 
 class _Action(NamedTuple):
-    """What a button of an app's page does to its services."""
+    """A button on an app's page that acts on its services, such as Stop, with its label and remarks."""
 
     name: apps.Action
     label: str

@@ -63,7 +63,7 @@ def entrance_of(site: Dashboard) -> PageData:
 
 
 class FrontPage:
-    """The page at ``/``, with a cache of the farms' offers."""
+    """The dashboard's public front page at ``/``, with a cache of the farms' offers."""
 
     def __init__(self, site: Dashboard) -> None:
         self._site = site

@@ -20,7 +20,7 @@ _URGENT = "look"
 
 
 class ReservationProgress(NamedTuple):
-    """The progress of a reservation."""
+    """What the dashboard's lists show of a reservation's progress: how far it is, and what it waits for."""
 
     part: str = ""  # such as ``1 of 2``, or the state of a deployed app
     waits_for: str = ""  # whom or what it waits for; empty for nothing

@@ -34,14 +34,14 @@ _Fields = dict[str, Any]
 
 
 class CopyLink(NamedTuple):
-    """The link from a part of the form to the earlier workload that it copies."""
+    """A reference from a service, disk or database in the order form to the earlier workload that it copies."""
 
     like: str  # the earlier workload id; empty for a new part
     secrets: Sequence[str] = ()  # the sealed variables that it keeps
 
 
 class EarlierOrder:
-    """The current revision of an earlier reservation, as far as the user may read it.
+    """An earlier reservation that prefills the order form: its current revision, as far as the user may see it.
 
     Attributes:
         id: its number.

@@ -29,7 +29,7 @@ _BESIDE = {"for": "How long", "farm": "Where"}  # keys of a file that the form o
 
 
 class SizeField(NamedTuple):
-    """The form field for a size in the Compose file."""
+    """A field of the order form for a resource size, such as memory or disk, in a pasted Compose file."""
 
     name: str
     label: str
@@ -38,7 +38,7 @@ class SizeField(NamedTuple):
 
 
 class ComposeForm(OrderForm):
-    """The form with a Compose file.
+    """The dashboard's order form for a pasted Compose file.
 
     Attributes:
         pasted: the parsed file with its problems, after `read`.

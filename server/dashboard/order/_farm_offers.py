@@ -26,7 +26,7 @@ _Rank = tuple[int, str, Decimal]
 
 
 class FarmOffer(NamedTuple):
-    """A farm that can run the order, or several together."""
+    """A choice in the order form: a farm that can run the order, or several farms together, with the price."""
 
     farm_id: str  # 0 for several, or for the nodes that the customer named
     name: str

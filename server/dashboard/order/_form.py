@@ -38,7 +38,7 @@ _MAX_PARTS = 250  # of each kind
 
 
 class OrderForm(ABC):
-    """The submitted values of an order, and their validation errors.
+    """The base of the dashboard's order forms: the submitted values, and their validation errors.
 
     Attributes:
         once: the fields that an order has once.

@@ -29,7 +29,7 @@ _MIN_MILLICORES = 10
 
 @dataclass(kw_only=True)
 class _Container(drafts.ContainerRequirements):
-    """A container that may copy an earlier one."""
+    """The requirements of a container that was typed into the order form, which may copy an earlier one."""
 
     likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
     usual_folder: str = DATA_FOLDER  # of its first disk

@@ -16,7 +16,7 @@ POSTGRES_FIELDS = {"postgres_size": "5", "postgres_setting": "DATABASE_URL"}
 
 
 class PostgresPart:
-    """The PostgreSQL of a form. Without a typed password, it gets a random one.
+    """The part of the order form that adds a PostgreSQL service. Without a typed password, it makes one up.
 
     Attributes:
         database: its name and its password.

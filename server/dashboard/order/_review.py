@@ -39,7 +39,7 @@ _OWN = ("do", "json", "token", "tid")  # the fields of the review itself
 
 
 class _Remarks(NamedTuple):
-    """The remarks of an order, by their weight."""
+    """The messages on an order's review page: warnings, ignored Compose keys, and other remarks."""
 
     warnings: list[str]
     ignored: list[str]  # the keys of a Compose file that have no effect

@@ -12,7 +12,7 @@ TYPE_PASSWORD = "Type this password, or tick that it stays empty."  # noqa: S105
 
 
 class VariableField(NamedTuple):
-    """The field for one variable."""
+    """The form field for one variable of a pasted Compose file."""
 
     id: str
     name: str

@@ -33,7 +33,10 @@ class _FoundNodes(msgspec.Struct):
 
 
 class _DraftManager(CallProxy):
-    """Makes calls as the user of a page, and finds nodes in one snapshot of the directory."""
+    """The dashboard's stand-in for a workload manager while it drafts an order.
+
+    Makes calls as the user of a page, and finds nodes in one snapshot of the directory.
+    """
 
     def __init__(self, page: PageRequest) -> None:
         context = page.site.context

@@ -79,7 +79,7 @@ _TOGETHER = {"ok": ("runs", "part"), "deleted": ("removed", "part"), "report": (
 
 
 class HistoryLine(msgspec.Struct, frozen=True):
-    """An entry of the history, in words."""
+    """An entry of a reservation's history, worded as a line for the dashboard."""
 
     at: int  # Unix time
     who: str  # the name of the user, or the node

@@ -10,7 +10,7 @@ FARMERS_TASKS = frozenset(name for name, kind in TASK_KINDS.items() if kind.owne
 
 
 class MenuEntry(NamedTuple):
-    """A page in the menu."""
+    """A link to one page in the dashboard's navigation menu."""
 
     path: str
     name: str
@@ -19,7 +19,7 @@ class MenuEntry(NamedTuple):
 
 
 class Menu(NamedTuple):
-    """The main menu, and the pages under Grid."""
+    """The dashboard's navigation: the links of the main menu, and those of the submenu Grid."""
 
     main: list[MenuEntry]
     grid: list[MenuEntry]

@@ -20,7 +20,7 @@ class NodeCondition(IntEnum):
 
 
 class NodeState(NamedTuple):
-    """The state of a node. The macro in ``state.html`` renders it."""
+    """The dashboard's badge for the state of a node. The macro in ``state.html`` renders it."""
 
     kind: NodeCondition
     word: str

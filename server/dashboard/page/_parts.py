@@ -21,7 +21,7 @@ _MAX_IMAGE_LENGTH = 120
 
 
 class WorkloadRow(NamedTuple):
-    """A workload on one node."""
+    """A row on an app's dashboard page for one workload on one node, with its status."""
 
     ref: WorkloadRef
     status: WorkloadStatus

@@ -41,7 +41,7 @@ NO_LIMIT = 100_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Dashboard:
-    """What the pages of the dashboard need from the server.
+    """The settings and callbacks that the server provides to the pages of the dashboard.
 
     Attributes:
         title: the name of the grid.

@@ -101,7 +101,7 @@ def service_state(page: PageRequest, status: WorkloadStatus, state: RunState) ->
 
 
 class EndLabel(NamedTuple):
-    """What a list says of the end of an app."""
+    """The label for the end of an app in the dashboard's lists: a verb and a time."""
 
     verb: str
     time: int

@@ -18,7 +18,7 @@ def warnings_in(page: PageRequest, case: ReservationState, until: int = 0) -> li
 
 @dataclass
 class PageWording(Wording):
-    """Gives the warnings about an app the dashboard's words, as "service web" for "container 7-2"."""
+    """The dashboard's wording for the warnings about an app, such as "service web" for "container 7-2"."""
 
     page: PageRequest
     own: ReservationState
