@@ -56,7 +56,7 @@ def simulated_report(workload: Workload) -> dict[str, Any] | None:
 
 
 class SimulatedNodes:
-    """Remembers the containers of simulated nodes, to make up the snapshots of their apps.
+    """Plays nodes that run nothing: it remembers their containers, and invents the backups of their apps.
 
     A backup container takes one when it starts, and one for each revision in which all others are stopped.
     """

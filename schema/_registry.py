@@ -31,7 +31,7 @@ _MAX_GUESSES = 10  # each searches all urls
 
 
 class SchemaReference(NamedTuple):
-    """A docstring block that names a schema instead of listing fields."""
+    """A block in an actor's docstring that declares its arguments or its reply by the url of a schema."""
 
     url: str
     source: str  # where the block is

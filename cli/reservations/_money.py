@@ -29,7 +29,7 @@ STATES = {"credit": "on credit"}
 
 @dataclass(kw_only=True)
 class _DerivedPayment:
-    """A payment that is derived from a price for display, with the fields of those that the server reports."""
+    """A payment to show, computed from a price where the server's reply lists no payment for it."""
 
     farm_id: int
     farmer_tid: int

@@ -32,7 +32,7 @@ from ._source import RestoreSource
 
 
 class _Sealer:
-    """Encrypts the secrets of a backup revision for the app's node, and keeps copies for the customer."""
+    """Encrypts the passwords of an app's backup repository for its node, and keeps copies for the customer."""
 
     def __init__(self, manager: Manager, present: RevisionBase, customer: Customer | None) -> None:
         self._manager = manager

@@ -32,7 +32,7 @@ class PriceFields(TypedDict):
 
 
 class _ExtraFields(HeadingFields, total=False):
-    """The dictionary type for the keys of a revision's JSON that the reservation model lacks, except options.
+    """A typed dictionary for the keys that a revision adds to a reservation's JSON, such as its name and sites.
 
     An edit writes all of them anew but the name. It copies the fields that are not listed here, such as ``grace``.
     """
