@@ -67,7 +67,7 @@ def warn_of_takeovers(manager: Manager, tid: int, new_names: Collection[str]) ->
     """Return a warning for each new public name that one of a customer's apps has now."""
     if not new_names:
         return []
-    return drafts.list_reservations(manager, tid).check_new_names(new_names, agreed=list(new_names))
+    return drafts.CustomerReservations(manager, tid).check_new_names(new_names, agreed=list(new_names))
 
 
 def warn_of_deleted_backups(app: ReservationWithStatus) -> list[str]:

@@ -40,17 +40,28 @@ class RemoteWorkload:
 
     def connect(self, customer: drafts.Customer, interrupt: Callable[[], None] = lambda: None) -> client.SshConnection:
         """Log in at its node. The server is not used after this. ``interrupt`` is as for `SshConnection`."""
-        routes = self.routes
         try:
-            return client.SshConnection(customer.key, routes, interrupt, self.label)
+            return self._log_in(customer, interrupt)
         except PermissionDenied as error:
             error.add_note(
                 "Its node may not have it yet. If your key replaces a lost one, ask the farmer to run "
                 f"`workloadmanager node trust {customer.tid}` on the node."
             )
             raise
+
+    def _log_in(self, customer: drafts.Customer, interrupt: Callable[[], None]) -> client.SshConnection:
+        """Try its `routes`, and then those that only the customer's other apps offer."""
+        routes = self.routes
+        try:
+            return client.SshConnection(customer.key, routes, interrupt, self.label)
         except Unavailable as error:
-            raise self._explain_failure(error) from error
+            failure = error
+        if others := [route for route in self._all_routes if route not in routes]:
+            try:
+                return client.SshConnection(customer.key, others, interrupt, self.label)
+            except Unavailable as error:
+                failure = Unavailable(f"{failure.message}; {error.message}")
+        raise self._explain_failure(failure) from failure
 
     def require_deployed(self) -> None:
         """Raise `Conflict` if no node has it yet, or any more."""
@@ -93,23 +104,40 @@ class RemoteWorkload:
         return re.sub(r":[0-9]+$", "", self.status.address).strip("[]")  # a 0-db has a port
 
     @cached_property
-    def networks(self) -> list[tuple[Reservation, Network]]:
-        """The networks of its customer that its node is in, each after its reservation. Its own comes first."""
-        joined = _list_networks(self._manager, self.app.reservation, self.status.node_id)
-        if self._container is None:
-            return joined
-        own_names = [connection.network_id for connection in self._container.network_connection]
-        return sorted(joined, key=lambda pair: pair[1].name not in own_names)
-
-    @cached_property
     def routes(self) -> list[tuple[ssh_protocol.Hop, ...]]:
-        """The routes to its node, the best first: the tunnel, public addresses, hubs, addresses in a LAN."""
+        """The routes to its node, the best first: the tunnel, public addresses, hubs, addresses in a LAN.
+
+        The networks of the customer's other apps are looked up only if its own app has no route beyond a LAN.
+        """
         self.require_deployed()
-        routes = _list_routes(self._manager, self.networks, self.status.node_id, self.gwid)
+        routes = _list_routes(self._manager, self._own_networks, self.status.node_id, self.gwid)
         if not routes:
             reason = "it is simulated or older, its farmer has turned SSH off, or the server is older"
             raise Unavailable(f"the node of {self.label} offers no tools: {reason}")
-        return routes
+        is_in_tunnel = client.is_connected(self.app.reservation.data_reservation)
+        return self._all_routes if _are_private(routes) and not is_in_tunnel else routes
+
+    def iter_networks(self) -> Iterator[tuple[Reservation, Network]]:
+        """Yield the networks that its node is in: its own app's, and then all of its customer's, own ones first."""
+        yield from self._own_networks
+        yield from self._networks
+
+    @cached_property
+    def _all_routes(self) -> list[tuple[ssh_protocol.Hop, ...]]:
+        return _list_routes(self._manager, self._networks, self.status.node_id, self.gwid)
+
+    @cached_property
+    def _own_networks(self) -> list[tuple[Reservation, Network]]:
+        return self._put_own_first(_select_networks([self.app.reservation], self.status.node_id))
+
+    @cached_property
+    def _networks(self) -> list[tuple[Reservation, Network]]:
+        """The networks of its customer that its node is in, each after its reservation. Its own comes first."""
+        return self._put_own_first(_list_networks(self._manager, self.app.reservation, self.status.node_id))
+
+    def _put_own_first(self, networks: list[tuple[Reservation, Network]]) -> list[tuple[Reservation, Network]]:
+        own_names = [each.network_id for each in self._container.network_connection] if self._container else []
+        return sorted(networks, key=lambda pair: pair[1].name not in own_names)
 
     @cached_property
     def _container(self) -> Container | None:
@@ -123,12 +151,12 @@ class RemoteWorkload:
         """Return the error for routes of which none leads to the node, with what to do."""
         error = NodeUnreachable(cause.message)
         is_in_tunnel = False
-        if self.networks:
-            reservation, _ = self.networks[0]
+        if self._networks:
+            reservation, _ = self._networks[0]
             is_in_tunnel = client.is_connected(reservation.data_reservation)
             if not is_in_tunnel:
                 error.tunnel = reservation.data_reservation
-        error.add_note(_NO_HUB if _are_private(self.routes) and not is_in_tunnel else _NO_ANSWER)
+        error.add_note(_NO_HUB if _are_private(self._all_routes) and not is_in_tunnel else _NO_ANSWER)
         return error
 
 
@@ -144,7 +172,7 @@ def require_route_to_new_app(manager: Manager, customer_tid: int, node: FoundNod
     gateways = manager.nodes_find(gateways=True, limit=_MAX_HUBS + 1).nodes
     if len(gateways) > _MAX_HUBS:
         return
-    networks = _select_networks(_list_running(manager, customer_tid), node.node_id)
+    networks = _select_networks(_list_running(manager, customer_tid, node.node_id), node.node_id)
     routes = _list_routes(manager, networks, node.node_id, gwid="")
     routes += [(hop,) for gateway in gateways for hop in _list_direct_hops(manager, gateway.node_id, gwid="")]
     _require_open_port(routes, is_for_code=True)
@@ -165,12 +193,13 @@ def _require_open_port(routes: list[tuple[ssh_protocol.Hop, ...]], *, is_for_cod
 
 def _list_networks(manager: Manager, own: Reservation, node_id: str) -> list[tuple[Reservation, Network]]:
     """Return the networks with a node: those of one reservation, and of the others that its customer runs."""
-    others = [reservation for reservation in _list_running(manager, own.customer_tid) if reservation.id != own.id]
+    others = [each for each in _list_running(manager, own.customer_tid, node_id) if each.id != own.id]
     return _select_networks((own, *others), node_id)
 
 
-def _list_running(manager: Manager, customer_tid: int) -> list[Reservation]:
-    return with_current_revision(manager).reservation_list(customer_tid=customer_tid, state="deploy").reservations
+def _list_running(manager: Manager, customer_tid: int, node_id: str) -> list[Reservation]:
+    calls = with_current_revision(manager)
+    return calls.reservation_list(customer_tid=customer_tid, node_id=node_id, state="deploy").reservations
 
 
 def _select_networks(reservations: Iterable[Reservation], node_id: str) -> list[tuple[Reservation, Network]]:

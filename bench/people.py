@@ -3,7 +3,7 @@
 import re
 import subprocess
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from html import unescape
@@ -99,9 +99,9 @@ def _order_by_form(browser: httpx.Client, tid: int) -> None:
         raise RuntimeError("the form did not order")
 
 
-def order_in_terminal(file: Path, port: int, tid: int, command: Sequence[str | Path] = (COMMAND,)) -> None:
+def order_in_terminal(file: Path, port: int, tid: int) -> None:
     """Write an order of a container with a volume into a file, and register it at a server."""
     shared = ["--connect", f"tcp://127.0.0.1:{port}", "--keys", file.parent / "keys"]
     wanted = ["--customer", str(tid), "--container", IMAGE, "--volume", "10GiB", "--for", "30 days", "--no-access"]
     for arguments in (["new", file, *wanted, "--yes"], ["register", file]):
-        subprocess.run([*command, "reservation", *arguments, *shared], check=True, capture_output=True)
+        subprocess.run([COMMAND, "reservation", *arguments, *shared], check=True, capture_output=True)

@@ -23,7 +23,7 @@ REPOSITORY = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(REPOSITORY / "bench"), str(REPOSITORY / "tests")]
 
 from calls import measure_calls
-from commands import measure_commands, measure_ordering
+from commands import measure_commands, measure_lists, measure_ordering
 from growth import measure_growth
 from hosting.backups import measure_backups
 from hosting.folders import measure_folders
@@ -56,6 +56,7 @@ BENCHMARKS = {
     "package": (measure_package, 7),
     "start": (measure_start, 21),
     "commands": (measure_commands, 7),
+    "lists": (measure_lists, 3),
     "server": (measure_server, 7),
     "nomad": (measure_nomad, 7),
     "waiting": (measure_waiting, 7),

@@ -22,12 +22,12 @@ from ._settings import NOT_SETTABLE, read_settings
 from ._text import (
     Column,
     Style,
-    csv_text,
     describe,
     is_terminal,
     json_text,
     on_screen,
     paint,
+    print_csv,
     shell_argument,
     table,
 )
@@ -334,11 +334,9 @@ class Session(typer.Context):
         self, document: object, rows: Sequence[Row], *, columns: Sequence[Column[Row]], empty: str, next_step: str = ""
     ) -> None:
         """Print a list as the result. People get a table, or a sentence and the next command if it is ``empty``."""
-        columns = [
-            self._with_names(column, rows) if column.ids_of and not self.as_json else column for column in columns
-        ]
+        columns = columns if self.as_json else self.name_ids(columns, rows)
         if "as_csv" in self.obj:
-            self._write(csv_text(columns, rows))
+            print_csv([(columns, rows)])
             return
         width = shutil.get_terminal_size().columns if is_terminal() else None
         self.result(document, (lambda: table(columns, rows, width=width)) if rows else empty)
@@ -357,6 +355,10 @@ class Session(typer.Context):
                 names[tid] = self.manager.phonebook.get(tid).name
         return names[tid]
 
+    def name_ids[Row](self, columns: Sequence[Column[Row]], rows: Sequence[Row]) -> list[Column[Row]]:
+        """Return the columns of a table, with names in those that have the ids of users or nodes."""
+        return [self._with_names(column, rows) if column.ids_of else column for column in columns]
+
     def _with_names[Row](self, column: Column[Row], rows: Sequence[Row]) -> Column[Row]:
         """Return a column with names instead of ids, as far as the manager tells them: one query for all rows."""
         names = dict[str, str]()
@@ -365,7 +367,9 @@ class Session(typer.Context):
                 ids = {part for row in rows for part in column.text(row).split(", ")}
                 names |= self.manager.directory.names_of(ids)
             elif rows:
-                names |= {str(user.id): user.name for user in self.manager.phonebook.list()}
+                if "user_names" not in self.obj:
+                    self.obj["user_names"] = {str(user.id): user.name for user in self.manager.phonebook.list()}
+                names = self.obj["user_names"]
 
         def text(row: Row) -> str:
             return ", ".join(names.get(part, part) for part in column.text(row).split(", "))

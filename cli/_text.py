@@ -10,13 +10,15 @@ import json
 import os
 import re
 import shlex
+import shutil
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from io import StringIO
 from itertools import zip_longest
 from operator import itemgetter
 from textwrap import wrap
-from typing import TYPE_CHECKING, Any, NamedTuple, TextIO
+from typing import IO, TYPE_CHECKING, Any, NamedTuple, TextIO
 
 from ..common.text_files import csv_of
 from ..common.words import count, duration, moment
@@ -157,10 +159,38 @@ def indented_rows(rows: Sequence[tuple[str, str, str]]) -> list[str]:
     return [f"{INDENT}{line}" for line in lines]
 
 
-def csv_text[Row](columns: Sequence[Column[Row]], rows: Sequence[Row]) -> str:
-    """Return a table as CSV. A cell that a spreadsheet would run as a formula gets a leading apostrophe."""
-    cells = ([column.text(row) for column in columns] for row in rows)
-    return csv_of([[column.title for column in columns], *cells], is_unicode=is_unicode(sys.stdout)).removesuffix("\n")
+def print_csv[Row](pages: Iterable[tuple[Sequence[Column[Row]], Sequence[Row]]]) -> None:
+    """Print the pages of a table, each with its columns. If it is not all ASCII, Excel needs a byte-order mark."""
+    is_ascii = True
+    with _spooling() as spool:
+        for number, (columns, rows) in enumerate(pages):
+            titles = [] if number else [[column.title for column in columns]]
+            text = csv_of([*titles, *([column.text(row) for column in columns] for row in rows)], is_unicode=False)
+            is_ascii = is_ascii and text.isascii()
+            spool.write(text)
+        if not is_ascii and is_unicode(sys.stdout):
+            sys.stdout.write("\ufeff")
+
+
+def print_json_list(name: str, entries: Iterable[object]) -> None:
+    """Print an object whose only field is a list, in one line."""
+    with _spooling() as spool:
+        spool.write(f'{{"{name}": [')
+        for number, entry in enumerate(entries):
+            spool.write(f"{', ' if number else ''}{json_text(entry, sys.stdout)}")
+        spool.write("]}\n")
+
+
+@contextmanager
+def _spooling() -> Iterator[IO[str]]:
+    """Yield a temporary file, and print it unless the block raises. So an error leaves no half of a long list."""
+    from tempfile import SpooledTemporaryFile  # slow to load
+
+    with SpooledTemporaryFile(2**20, "w+", encoding="utf-8", newline="") as spool:
+        yield spool
+        spool.seek(0)
+        shutil.copyfileobj(spool, sys.stdout)
+        sys.stdout.flush()
 
 
 def draw_qr_code(code: QRCode) -> str:

@@ -7,6 +7,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from functools import cache
 from typing import Any
 
+import msgspec
+
 from ..engine import CallSchemas, call_of, larger_reply, schemas_of
 from ..engine.runtime._access import add_replies
 from ..errors import WorkloadManagerError
@@ -42,8 +44,10 @@ _LISTS = {
 
 _UNKNOWN = re.compile("is (no|not an) argument of")  # as servers of each version say it
 
-type ReadPage = Callable[[Mapping[str, Any]], Awaitable[Any]]
-"""Makes a call once with the given arguments, and returns the reply."""
+type ReadPage = Callable[[Mapping[str, Any]], Awaitable[tuple[Any, bool]]]
+"""Makes a call once with the given arguments. Returns the reply, and whether the server has ended its list early."""
+
+_decode_fields = msgspec.msgpack.Decoder(dict[str, msgspec.Raw]).decode
 
 
 def command_of(name: str) -> str:
@@ -95,21 +99,31 @@ def lacking(error: WorkloadManagerError, call: str) -> str:
     return f"argument {names} of {call}" if names else ""
 
 
+def decode_page(name: str, schema: Schema, reply: bytes) -> tuple[Any, bool]:
+    """Return the reply to a call, and its flag ``more``, which no schema has."""
+    if name not in _LISTS:
+        return schema.decode(reply), False
+    fields = _decode_fields(reply)
+    if fields.pop("more", None) is None:
+        return schema.decode(reply), False
+    return schema.decode(msgspec.msgpack.encode(fields)), True
+
+
 async def read_pages(name: str, arguments: Mapping[str, Any], read_page: ReadPage) -> Any:  # noqa: ANN401 - the call's own
     """Make a call. For a list, read all pages (``docs/reference/lists.md``)."""
     if name == "workloads_list":
         return await _all_workloads(arguments, read_page)
-    reply = page = await read_page(arguments)
+    reply, has_more = await read_page(arguments)
     if name not in _LISTS:
         return reply
     field, key = _LISTS[name]
     limit = _number(arguments, "limit")
     step = -1 if arguments.get("order") == "newest" else 1
     entries = getattr(reply, field)
-    while getattr(page, field) and not 0 < limit <= len(entries):  # only an empty page is the end
+    while has_more and not 0 < limit <= len(entries):
         last = getattr(entries[-1], key)
         cursor = last if isinstance(last, str) else last + step
-        page = await read_page({**arguments, "cursor": cursor, "limit": max(0, limit - len(entries))})
+        page, has_more = await read_page({**arguments, "cursor": cursor, "limit": max(0, limit - len(entries))})
         entries += getattr(page, field)
         if arguments.get("status"):
             reply.statuses += page.statuses
@@ -128,7 +142,8 @@ async def _all_workloads(arguments: Mapping[str, Any], read_page: ReadPage) -> A
     workloads: dict[str, Any] = {}
     taken = 0
     ends = dict[str, int]()
-    reply = page = await read_page(arguments)
+    reply, _ = await read_page(arguments)
+    page = reply
     while True:
         ends |= zip([workload.workload_id for workload in page.workloads], getattr(page, "ends", ()), strict=False)
         ahead = Counter(number for number in map(_reservation_of, page.workloads) if number >= cursor)
@@ -145,7 +160,7 @@ async def _all_workloads(arguments: Mapping[str, Any], read_page: ReadPage) -> A
             return reply
         cursor = max(ahead) + 1
         at_once = {name: value for name, value in arguments.items() if name != "wait"}
-        page = await read_page({**at_once, "cursor": cursor, "limit": max(0, limit - taken)})
+        page, _ = await read_page({**at_once, "cursor": cursor, "limit": max(0, limit - taken)})
 
 
 def _reservation_of(workload: Any) -> int:  # noqa: ANN401 - an object of a generated type

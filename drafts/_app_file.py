@@ -33,7 +33,6 @@ from ._identity import (
     CustomerReservations,
     ProjectOutline,
     describe_mismatch,
-    list_reservations,
     make_outline,
     outline_reservation,
 )
@@ -85,6 +84,7 @@ class AppDefinition:
     Attributes:
         name: the name of the reservation.
         customer_tid: the customer that the file names; 0 if it names none.
+        status: that of the live reservation that `find` has found.
     """
 
     def __init__(
@@ -111,7 +111,8 @@ class AppDefinition:
         self._spec = replace(spec, name=self.name)
         self._is_guessed = not (spec.name or name)
         self._network = network or (folder if self._is_guessed else self.name)
-        self._listing = CustomerReservations([])
+        self._listing: CustomerReservations | None = None
+        self.status: Status | None = None
         self._published = set[str]()
         self._built_for = 0
         self._upload_size: int | None = None  # bytes; None without a code volume
@@ -146,17 +147,22 @@ class AppDefinition:
         Raises:
             Conflict: the name was only guessed, and services, images or volumes say that this is another project.
         """
-        self._listing = listing or list_reservations(self._manager, tid)
-        namesakes = self._listing.find_named(self.name, (self.name, self._network))
+        self._listing = listing
+        namesakes = self._list_reservations(tid).find_named(self.name, (self.name, self._network))
         live = [(reservation, status) for reservation, status in namesakes if reservation.next_action in LIVE]
         if not live:
             return namesakes[-1][0] if namesakes else None
         reservation, status = live[0]
+        self.status = status
         sites = {site.workload_id for site in status.sites}
         self._published = {workload.name for workload in status.workloads if workload.workload_id in sites}
         if self._is_guessed:
             self.refuse_other_project(reservation, status)
         return reservation
+
+    def _list_reservations(self, tid: int) -> CustomerReservations:
+        self._listing = self._listing or CustomerReservations(self._manager, tid)
+        return self._listing
 
     def refuse_unprotected(self) -> None:
         """After `find`, raise `InputError` if it newly publishes a service without the protection of its file."""
@@ -288,7 +294,9 @@ class AppDefinition:
             refuse_new_rivals(workloads_of(dry_run.reservation.data_reservation, options_of(texts[0])))
         if backup and "restore" not in backup.options:
             check_first_backups(manager, Version.read(manager, texts[0]), self._sources)
-        remarks += self._listing.check_new_names((site.name for site in sites_of(texts[0])), take_over)
+        remarks += self._list_reservations(customer.tid).check_new_names(
+            (site.name for site in sites_of(texts[0])), take_over
+        )
         remarks += check_folders(manager, customer.tid, Version.read(manager, texts[0]))
         dry_run.reservation.json = finish_text(customer, made, texts[0])
         return NewOrder(dry_run, remarks, spec.metadata)
@@ -319,7 +327,8 @@ class AppDefinition:
         )
         if backup and (store := find_store_of(self._manager, customer.tid, backup.options["backup"]["to"])):
             requirements = replace(requirements, avoided=requirements.avoided | store.node_ids)
-        requirements = narrow_nodes(self._manager, customer.tid, self._spec, self._listing.entries, requirements)
+        apps = self._list_reservations(customer.tid)
+        requirements = narrow_nodes(self._manager, customer.tid, self._spec, lambda: apps.entries, requirements)
         return replace(self._sources, requirements=requirements)
 
     def _dry_run(self, tid: int, data: Fields) -> ReservationWithStatus:
@@ -368,7 +377,8 @@ class AppDefinition:
         self._refuse_overtaken(change)
         sites = sites_after(manager, change)
         added = {site.name for site in sites} - {site.name for site in present.latest_sites()}
-        remarks = [*change.remarks, *self._listing.check_new_names(added, take_over)]
+        others = self._list_reservations(present.reply.reservation.customer_tid)
+        remarks = [*change.remarks, *others.check_new_names(added, take_over)]
         return replace(change, remarks=remarks, sites=sites)
 
     def _write_revision(

@@ -114,7 +114,8 @@ class Packages:
         found = [] if name.startswith("_") else [record.name for record in self.list()]
         if name not in found:
             raise AttributeError(f'there is no package "{name}"{near_miss(name, found)}')
-        return Package(self, name)
+        setattr(self, name, package := Package(self, name))  # the search reads all installed distributions
+        return package
 
     def __dir__(self) -> Iterator[str]:
         return iter({*super().__dir__(), *(record.name for record in self.list())})

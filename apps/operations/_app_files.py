@@ -185,7 +185,7 @@ class AppFiles:
 
 def list_edited(manager: Manager, customer: drafts.Customer, file: File, name: str, reservation_id: int) -> list[str]:
     """Return the services of an app whose mounted files differ from those of a project; none if that is another's."""
-    files = AppFiles(manager, customer, [customer.key], drafts.list_reservations(manager, customer.tid))
+    files = AppFiles(manager, customer, [customer.key], drafts.CustomerReservations(manager, customer.tid))
     with suppress(WorkloadManagerError):
         project = read_project(file, drafts.Choices(name=name), os.environ, files.find_deployed)
         if project and files.base and files.base.id == reservation_id:

@@ -131,7 +131,7 @@ def plan_deletion(context: OperationContext, app_or_url: AppOrUrl) -> Plan[str]:
 
 def _refuse_if_used(context: OperationContext, url: str) -> None:
     """Refuse a repository that an app writes to, or that has the only backups of a restored app."""
-    for reservation, status in drafts.list_reservations(context.manager, context.customer.tid).entries:
+    for reservation, status in drafts.CustomerReservations(context.manager, context.customer.tid).entries:
         if reservation.next_action not in rules.LIVE or not status.backup.workload_id:
             continue
         label = AppLabel.make(reservation, status).with_name

@@ -150,7 +150,7 @@ def name_copy(original: ReservationWithStatus) -> str:
 
 def _withdraw_unsigned(context: OperationContext, name: str) -> None:
     """Take back a copy that was registered, and never signed. It would keep its name for a day."""
-    for reservation, status in drafts.list_reservations(context.manager, context.customer.tid).find_named(name):
+    for reservation, status in drafts.CustomerReservations(context.manager, context.customer.tid).find_named(name):
         if status.replaces and str(reservation.next_action) == "create":
             sign_reservation(context.manager, reservation, rules.Purpose.delete, *context.customer)
 

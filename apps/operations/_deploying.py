@@ -12,6 +12,7 @@ from ...drafts.backups._ways_back import require_snapshot
 from ...drafts.building._key_files import KeyDetector
 from ...errors import Conflict, InputError, Unavailable, printable
 from ...models.documents import Reservation
+from ...models.replies import Status
 from ...rules.hosting._signed_text import AWAITS_DATA, append_field, read_awaits_data
 from ...rules.validation._moving_in import FILL_FEATURE
 from .._app import App, list_own_gwids
@@ -56,7 +57,7 @@ def plan_up(context: OperationContext, file: File, options: UpOptions) -> Plan[A
     """Plan to change the live reservation of a file, or else to order one."""
     manager = context.manager
     tid = context.customer.tid
-    listing = drafts.list_reservations(manager, tid)
+    listing = drafts.CustomerReservations(manager, tid)
     given_up = options.consent.delete_data
     files = AppFiles(manager, context.customer, context.keys, listing, given_up, context.check_cancelled)
     project = read_project(file, options.choices, context.variables, files.find_deployed)
@@ -82,7 +83,7 @@ def plan_up(context: OperationContext, file: File, options: UpOptions) -> Plan[A
     _refuse_empty_passwords(context, project)
     is_live = existing is not None and existing.next_action in rules.LIVE
     if project and existing and is_live:
-        context.warn(abridge_notes(draft.notes, _list_new_services(project, listing, existing.id)))
+        context.warn(abridge_notes(draft.notes, _list_new_services(project, draft.status)))
     else:
         context.warn(map(describe_note, draft.notes))
     if project and project.from_docker:
@@ -99,8 +100,7 @@ def plan_up(context: OperationContext, file: File, options: UpOptions) -> Plan[A
         up = replace(up, draft=draft, old=old)
     if existing and is_live:
         check_placement(context, existing, requirements, has_duration=bool(options.placement.duration))
-        suspended_ids = [reservation.id for reservation, status in listing.entries if is_suspended(status)]
-        if backups.settings.to and existing.id in suspended_ids:
+        if backups.settings.to and draft.status and is_suspended(draft.status):
             return up.plan_backups(context, existing.id)
         return up.plan_change(context, existing.id)
     _refuse_removals(options, draft.name)
@@ -129,9 +129,8 @@ def _confirm_unlisted_names(context: OperationContext, names: Sequence[str]) -> 
     context.on_event(Question(f"{fact}. Take that away?", refusal))
 
 
-def _list_new_services(project: drafts.Project, listing: drafts.CustomerReservations, reservation_id: int) -> set[str]:
-    status = next(status for reservation, status in listing.entries if reservation.id == reservation_id)
-    return project.services.keys() - {workload.name for workload in status.workloads}
+def _list_new_services(project: drafts.Project, status: Status | None) -> set[str]:
+    return project.services.keys() - {workload.name for workload in (status.workloads if status else ())}
 
 
 def _add_features(requirements: drafts.Requirements, options: UpOptions) -> drafts.Requirements:

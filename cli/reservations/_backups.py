@@ -28,7 +28,7 @@ def say_last_backup(session: Session, reply: ReservationWithStatus) -> None:
 def hand_over_secrets(session: Session, tid: int, old_key: str, new_key: str) -> None:
     """Let a customer's new key read the secrets of her running apps. ``old_key`` is empty if this computer lacks it."""
     manager = session.manager
-    for reservation, status in drafts.list_reservations(manager, tid).entries:
+    for reservation, status in drafts.CustomerReservations(manager, tid).entries:
         if not status.backup.workload_id or str(reservation.next_action) != "deploy":
             continue
         if not old_key:

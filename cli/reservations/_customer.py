@@ -48,7 +48,7 @@ def find_reservation_id(session: Session, key: str, name: str, user: str = "") -
     if name.removeprefix("+").isdecimal():
         return find_numeric_name(session, key, name, user) or int(name)
     tid = find_signer(session, key, user).tid
-    ids = list_reservation_ids(session, tid)
+    ids = _list_ids(session, tid, name.lower()) or _list_ids(session, tid)  # an old name can have capitals
     if name.lower() not in ids:
         listed = f"; there is {', '.join(sorted(ids))}" if ids else ""
         message = f'{session.name_of(tid)} has no reservation "{printable(name)}"{listed}'
@@ -99,9 +99,9 @@ def _name_user(session: Session, key: str, user: str | int) -> str:
     return str(user or "")
 
 
-def list_reservation_ids(session: Session, tid: int) -> dict[str, int]:
-    """Return the ids of a customer's reservations that are not over, by their names."""
-    reply = session.manager.reservation_list(customer_tid=tid, state=list(rules.OPEN), status=True)
+def _list_ids(session: Session, tid: int, name: str = "") -> dict[str, int]:
+    """Return the ids of a customer's reservations that are not over, by their names; with a name, only its own."""
+    reply = session.manager.reservation_list(customer_tid=tid, state=list(rules.OPEN), name=name, status=True)
     pairs = zip(reply.reservations, reply.statuses, strict=True)
     best_last = sorted(pairs, key=lambda pair: drafts.rank_namesake(*pair))
     return {status.name.lower(): reservation.id for reservation, status in best_last if status.name}

@@ -13,7 +13,7 @@ from ...models.replies import Status
 from ...rules import LIVE, list_ended_nodes
 from ...rules.reservation._relatives import STORE_LOGINS
 from ...schema import near_miss
-from .._identity import list_reservations
+from .._identity import CustomerReservations
 from ..fields import OptionFields, WrittenContainer, WrittenVolume
 from ..inputs._options import WrittenOptions
 from ..inputs._requirements import image_address
@@ -107,7 +107,7 @@ def is_store(reservation: Reservation, status: Status) -> bool:
 
 def list_stores(manager: Manager, tid: int) -> list[BackupStore]:
     """Return a customer's stores."""
-    return [BackupStore(*entry) for entry in list_reservations(manager, tid).entries if is_store(*entry)]
+    return [BackupStore(*entry) for entry in CustomerReservations(manager, tid).entries if is_store(*entry)]
 
 
 def find_store(manager: Manager, tid: int, name: str) -> BackupStore:

@@ -133,6 +133,8 @@ def _connect(data: Data, others: Iterable[tuple[str, str]]) -> None:
                 container.network_connection = [cast("Connection", {})]
         for _, member in _members(data):
             member.network_id = member.network_id or name
+    if all(member.ipaddress != NO_ADDRESS for _, member in _members(data)):
+        return  # ``others`` can cost a list of all reservations of the customer
     addresses = {  # without the first, which is the node's own
         (network.name, resource.node_id): islice(ip_network(resource.iprange, strict=False).hosts(), 1, None)
         for network in data.networks

@@ -1,7 +1,7 @@
 """Finds the services of a customer's other apps, and the node for an app that joins them or opens ports."""
 
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -51,13 +51,16 @@ def list_neighbours(apps: Apps, name: str, reservation_id: int = 0) -> list[Plac
     return neighbours
 
 
-def narrow_nodes(manager: Manager, tid: int, spec: Spec, apps: Apps, requirements: Requirements) -> Requirements:
+def narrow_nodes(
+    manager: Manager, tid: int, spec: Spec, list_apps: Callable[[], Apps], requirements: Requirements
+) -> Requirements:
     """Return requirements that lead a new app to its neighbours, or with ports to a node of its customer."""
     if requirements.nodes:
         return requirements
     options = [workload.options.public for workload in spec.workloads]
     networks = {network for public in options for network in public.get("shared_networks", ())}
-    if networks and (node_id := find_meeting_node(manager, networks, list_neighbours(apps, spec.name), requirements)):
+    neighbours = list_neighbours(list_apps(), spec.name) if networks else []
+    if node_id := find_meeting_node(manager, networks, neighbours, requirements):
         return replace(requirements, nodes=[node_id])
     if any("ports" in public for public in options):
         nodes = manager.nodes_find(farm_id=requirements.farm_id).nodes

@@ -177,9 +177,15 @@ class RevisionBase:
     running: Mapping[int, ContainerEntry] = field(default_factory=dict)  # from `add_running`, by id
     running_kept: Mapping[str, str] = field(default_factory=dict)  # the customer's copies of their sealed values
 
+    def iter_addresses(self) -> Iterator[tuple[str, str]]:
+        """Yield the ``(network name, address)`` pairs in use, also by other reservations and pending deletions.
+
+        The server is asked once, when the first one is needed.
+        """
+        yield from self._addresses
+
     @cached_property
-    def addresses(self) -> frozenset[tuple[str, str]]:
-        """The ``(network name, address)`` pairs in use, also by other reservations and pending deletions."""
+    def _addresses(self) -> frozenset[tuple[str, str]]:
         return frozenset(self.read_addresses())
 
     @property
@@ -318,7 +324,7 @@ def read_present(manager: Manager, reservation_id: int, customer: Customer | Non
 
 def complete_data(manager: Manager, present: RevisionBase, written: WrittenData, now: int) -> SignedFields:
     """Return the data of a revision with all defaults, and with a free address for each container that has none."""
-    reservation = complete(manager.registry, {DATA: written}, now, present.addresses)
+    reservation = complete(manager.registry, {DATA: written}, now, present.iter_addresses())
     return as_signed(reservation[DATA])
 
 

@@ -214,28 +214,29 @@ def _warn_of_image_volumes(case: ReservationState, wording: Wording) -> Iterator
     for placement, result in case.reports():
         if result is None or placement.workload_id not in containers or placement.workload_id in case.removed:
             continue
-        folders = list_folders_without_volume(containers[placement.workload_id], report_of(result))
-        folders = [folder for folder in folders if folder not in report_of(result).unused_folders]
-        if folders and not (report_of(result).saves_folders and is_in_pool(result)):
+        report = report_of(result)
+        folders = list_folders_without_volume(containers[placement.workload_id], report)
+        folders = [folder for folder in folders if folder not in report.unused_folders]
+        if folders and not (report.saves_folders and is_in_pool(result)):
             who = wording.label(case, placement.workload_id)
             own = [options for options in case.options if options.workload_id == placement.workload_id]
             files = [path for options in own for path in list_mounted_files(options)]
             where = brief(", ".join(name_without(folder, files) for folder in folders), 200)
             risks = [] if is_in_pool(result) else ["there is little space for it"]
-            if not report_of(result).saves_folders:
+            if not report.saves_folders:
                 risks.append(f"it is in no backup, and is deleted with the {noun}")
             risk = ", and ".join(risks)
             yield f"{noun} {who} has no {wording.noun('volume')} at {where}, where its image keeps data: {risk}"
-        if written := list_written_without_volume(containers[placement.workload_id], report_of(result)):
+        if written := list_written_without_volume(containers[placement.workload_id], report):
             yield (
                 f"{noun} {wording.label(case, placement.workload_id)} has written to {brief(', '.join(written), 200)}, "
                 f"which is a copy, and in no backup; if that is data, make its folder a {wording.noun('volume')}"
             )
-        for conflict in report_of(result).conflicts:
+        for conflict in report.conflicts:
             yield _describe_conflict(f"{noun} {wording.label(case, placement.workload_id)}", conflict)
-        if beside := report_of(result).unsaved_beside:
+        if beside := report.unsaved_beside:
             yield describe_files_beside(f"{noun} {wording.label(case, placement.workload_id)}", beside)
-        if lost := report_of(result).lost_logs:
+        if lost := report.lost_logs:
             yield (
                 f"{printable(brief(', '.join(lost), 200))} of {noun} {wording.label(case, placement.workload_id)} "
                 "may lack rows: it was written to without one of its logs, so its node has set that log aside"

@@ -5,6 +5,9 @@ import io
 
 import pytest
 
+from workloadmanager.engine import ReservationCodec
+from workloadmanager.errors import Unavailable
+
 from .conftest import ALICE, NODE
 
 
@@ -50,3 +53,47 @@ def test_no_form_of_output_has_characters_that_a_terminal_obeys(cli):
         assert ("größer" in shown, shown.replace("\n", "").isprintable()) == (True, True), line
     assert cli("reservation", "get", "1", "--json").document["results"][0]["message"] == message
     assert cli("reservation", "watch", "1", "--until", "running", "--json").err.strip().isprintable()
+
+
+@pytest.fixture
+def five(deployed, served, monkeypatch):
+    """Five reservations, in pages of two. Only the customer of the last has a name that is not ASCII."""
+    assert deployed.is_dir()
+    monkeypatch.setattr("workloadmanager.cli.commands.customer._reservation._PAGE_SIZE", 2)
+    jose = served.phonebook.add(name="José", public_key=NODE.public_key).id
+    volume = {"workload_id": 1, "node_id": NODE.node_id, "size": 1}
+    data = {"volumes": [volume], "expiration_provisioning": "+1h", "expiration_reservation": "+30d"}
+    for tid in (1, 1, 1, jose):
+        served.reservation_register({"customer_tid": tid, "data_reservation": data})
+
+
+@pytest.mark.usefixtures("five")
+@pytest.mark.parametrize(
+    ("limit", "count", "note"), [(0, 5, ""), (3, 3, "--cursor 4"), (4, 4, "--cursor 5"), (9, 5, "")]
+)
+def test_a_list_of_several_pages_has_each_reservation_once_in_every_form(cli, limit, count, note):
+    line = ("reservation", "list", "--limit", str(limit))
+    ids = list(range(1, count + 1))
+    assert [each["id"] for each in cli(*line, "--json").document["reservations"]] == ids
+    assert [int(row.split()[0]) for row in cli(*line).out.splitlines()[1 : count + 1]] == ids
+    printed = cli(*line, "--csv")
+    assert printed.out.startswith("\ufeff") == (count == 5)
+    assert [int(row["id"]) for row in csv.DictReader(io.StringIO(printed.out.removeprefix("\ufeff")))] == ids
+    assert printed.err == (note and f"There may be more: {note}\n")
+
+
+@pytest.mark.usefixtures("five")
+@pytest.mark.parametrize("form", ["--csv", "--json"])
+def test_a_list_that_fails_at_a_later_page_prints_no_row(cli, monkeypatch, form):
+    for_reply = ReservationCodec.for_reply
+
+    def fail_at_the_last(codec, case, **options):
+        if case.reservation.id == 5:
+            raise Unavailable("the disk fails")
+        return for_reply(codec, case, **options)
+
+    monkeypatch.setattr(ReservationCodec, "for_reply", fail_at_the_last)
+    printed = cli("reservation", "list", form)
+    assert printed.status != 0
+    assert "the disk fails" in printed.out + printed.err
+    assert "deploy" not in printed.out

@@ -210,16 +210,18 @@ def _address_in_tunnel(target: WorkloadArgument, without: WorkloadManagerError) 
     """Return the address of a workload's node in its network. An error also says why SSH failed."""
     label = target.remote.label
     node_id = target.remote.status.node_id
-    found = [(reservation.data_reservation, target.remote.address) for reservation, _ in target.remote.networks]
-    beside = [(address, data) for data, own in found if (address := rules.node_address_beside(data, node_id, own))]
+    own = target.remote.address
+    networks = (reservation.data_reservation for reservation, _ in target.remote.iter_networks())
+    found = ((address, data) for data in networks if (address := rules.node_address_beside(data, node_id, own)))
+    beside = next(found, None)
     refusal: WorkloadManagerError
-    if not target.remote.address:
+    if not own:
         refusal = NotFound(f"{label} has no logs: only containers and running 0-dbs have them")
     elif not beside:
         refusal = NotFound(f"the network of {label} is not there any more")
-    elif client.is_connected(beside[0][1]):
-        return beside[0][0]
-    elif hint := connect_hint(target.session, beside[0][1]):
+    elif client.is_connected(beside[1]):
+        return beside[0]
+    elif hint := connect_hint(target.session, beside[1]):
         refusal = Unavailable(f"this computer is not connected to the network of {label}: {hint}")
     else:
         refusal = Unavailable(f"this computer is no peer in the network of {label}, so it cannot read the logs")

@@ -12,5 +12,5 @@ TAKE_OVER = "Another of your apps has this public name. Type another one, or tic
 
 def list_unasked_takeovers(calls: Manager, tid: int, names: Collection[str], given: QueryParams) -> dict[str, str]:
     """Return the other app of each new name that has one; nothing once all of those names are ticked."""
-    holders = drafts.list_reservations(calls, tid).find_holders(names) if names else {}
+    holders = drafts.CustomerReservations(calls, tid).find_holders(names) if names else {}
     return {} if holders.keys() <= set(given.getlist("take_over")) else holders

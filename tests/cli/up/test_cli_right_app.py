@@ -4,6 +4,8 @@ import shutil
 
 import pytest
 
+from workloadmanager.engine import ReservationCodec
+
 from ..apps import ordering_copies, shop_in
 
 DB = "db: {image: 'postgres:15', volumes: ['rows:/var/lib/postgresql/data']}"
@@ -169,3 +171,19 @@ def test_a_refused_file_with_the_same_images_is_told_which_name_means_its_app(sh
     assert advice in shop.up(status=1).err
     shop.write(compose("wiki: {image: wiki}"))
     assert advice not in shop.up(status=1).err
+
+
+@pytest.mark.parametrize("line", ["ps", "ps shop", "ps --name shop", "up --yes", "up --dry-run", "stop --dry-run"])
+def test_a_command_about_one_app_reads_no_other_app(shop, monkeypatch, line):
+    shop.up()
+    shop.up("--name blog")
+    listed = set()
+    for_reply = ReservationCodec.for_reply
+
+    def note_reply(codec, case, **options):
+        listed.add(case.terms.name)
+        return for_reply(codec, case, **options)
+
+    monkeypatch.setattr(ReservationCodec, "for_reply", note_reply)
+    shop.run(f"{line} --key alice")
+    assert listed == {"shop"}
