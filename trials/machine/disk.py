@@ -63,12 +63,12 @@ mv root/srv/packages .
 rm -rf --one-file-system root
 """
 _DOWNLOAD_WHEELS = '"$0" -m pip download --quiet --only-binary :all: "$@"'
-# Libraries need the last four only on an earlier Python, but pip evaluates that condition for the Python that runs it.
+# Libraries need the last five only on an earlier Python, but pip evaluates that condition for the Python that runs it.
 _BUILD_RELEASE = """
 git -C "$1" archive --prefix source/ "$2" | tar --extract
 "$0" -m pip wheel --quiet --no-deps ./source && rm -r source
 "$0" -m pip download --quiet --only-binary :all: --python-version "$3" "$(echo ./*.whl)[server,notify]" \
-    async-timeout backports.tarfile importlib-metadata typing-extensions
+    async-timeout backports.tarfile importlib-metadata lazy-importer typing-extensions
 """
 # uv finds the archive by this list. The Python has to run from any folder, as those of uv and of conda do.
 _PACK_PYTHON = r"""
