@@ -81,9 +81,7 @@ UP = Hint("up")
 class Message(str):
     """The string of an error or a note, which also carries a code, a suggestion and hints for other front ends.
 
-    A sentence for a terminal, with what other front ends need to know of it. A template can hold hints and messages.
-
-    A ``suggestion`` says what to do, and is added after a semicolon.
+    A template can hold hints and other messages. A ``suggestion`` says what to do, and is added after a semicolon.
     """
 
     code: Code
