@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ...common.words import duration
-from ...rules.lifecycle._task_kinds import TASK_KINDS
 from .._command import command
 from .._lazy import rules
 from .._session import Session
@@ -34,6 +33,8 @@ def _first(things: Sequence[object], number: int) -> str:
 
 
 def _does(actor: AttentionActor) -> str:
+    from ...rules.lifecycle._task_kinds import TASK_KINDS  # slow to load
+
     kind = TASK_KINDS.get(actor.does)  # a later server can have more kinds
     action = kind.worded(is_free=actor.free).action if kind else actor.does
     if actor.nodes and actor.does != "compare_payments":

@@ -8,7 +8,6 @@ from itertools import islice
 
 from ...errors import NotFound
 from ...rules import NextAction
-from ...rules.lifecycle._task_kinds import NODE_WARNINGS
 from ..runtime._access import Access, sees_queues
 from ..runtime._call import CallActor
 from ..runtime._context import Context
@@ -139,7 +138,7 @@ class ReservationsAttention(CallActor):
             )
             return list(islice((self._farmer(tid, tasks) for tid, tasks in chosen if tasks), limit))
 
-        urgent = [entry for does in (OFFLINE, *NODE_WARNINGS) for entry in entries(does)]
+        urgent = [entry for does in _list_urgent_kinds() for entry in entries(does)]
         return urgent, entries(COMPARE) + entries(APPROVE)
 
     def _outages(self, who: str) -> list[object]:
@@ -175,7 +174,7 @@ class ReservationsAttention(CallActor):
             number=len(tasks),
             more=max(len(tasks), len(reservations)) > _MAX_LISTED,
             until=0,
-            urgent=does in (OFFLINE, *NODE_WARNINGS),
+            urgent=does in _list_urgent_kinds(),
             silent=self._context.clock() - min(task.seen for task in tasks) if does == OFFLINE else 0,
             nodes=[task.node_id for task in named],
         )
@@ -185,3 +184,10 @@ class ReservationsAttention(CallActor):
         with suppress(NotFound):
             return self._context.phonebook.get(tid).name
         return ""
+
+
+def _list_urgent_kinds() -> tuple[str, ...]:
+    """Return the kinds of a farmer's tasks about nodes that cannot wait."""
+    from ...rules.lifecycle._task_kinds import NODE_WARNINGS  # slow to load
+
+    return OFFLINE, *NODE_WARNINGS

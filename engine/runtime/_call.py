@@ -37,7 +37,6 @@ from ._access import (
 from ._actor import Actor, ActorReference
 from ._admission import admit_request
 from ._context import Context, id_of
-from ._declared import FilteredReply, ReplyFilter
 from ._replies import Reply
 
 _DEADLOCK_INTERVAL = 0.01  # seconds between two checks whether an actor and the store's writer wait for each other
@@ -136,6 +135,8 @@ class CallActor(Actor):
             self._input, self._output = self.__schemas
         self.__reply_filter = None
         if context.namespace != OWN_NAMESPACE:
+            from ._declared import ReplyFilter  # only other packages need it
+
             model_urls = getattr(context, "model_urls", ())
             self.__reply_filter = ReplyFilter(self._call.name, context.registry, self._output, model_urls)
 
@@ -213,6 +214,8 @@ class CallActor(Actor):
 
     def _handle_message(self, message: object, reply: Reply | None) -> None:
         if self.__reply_filter is not None and reply is not None and isinstance(message, Mapping | Request | ProxyCall):
+            from ._declared import FilteredReply
+
             request = message if isinstance(message, Request) else self._no_request
             reply = FilteredReply(reply, self.__reply_filter, partial(self._answer_error, reply, request=request))
         super()._handle_message(message, reply)

@@ -15,7 +15,6 @@ from ...rules.money._due import is_open_ended, is_private
 from ...rules.reservation._reports import list_pool_nodes
 from ...rules.reservation._suspensions import find_running_end, list_open_suspensions
 from ...rules.status._states import AppStates, decide_states
-from ...rules.validation._end_warnings import warn_of_ends
 from ..indexes._borrowers import is_borrower
 from ..indexes._updates import needs_backfill
 from ..runtime._access import Caller, sees_secrets
@@ -49,6 +48,8 @@ def _list_warnings(
     """Return the same, given its `offline_nodes`."""
     if case.state > rules.NextAction.deploy:
         return []
+    from ...rules.validation._end_warnings import warn_of_ends  # slow to load
+
     reservation = case.reservation
     interactive = {each.node_id for each in reservation.data_reservation.containers if each.interactive}
     node_ids = interactive | list_pool_nodes(case)

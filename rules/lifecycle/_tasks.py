@@ -16,7 +16,6 @@ from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ._backing_up import compute_overdue_time, describe_long_pause, is_repository_damaged
 from ._renewing import is_renewal_planned
 from ._states import next_loss, next_stop
-from ._task_kinds import TASK_KINDS
 
 SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
 """The states that wait for signatures, with the purpose of the signatures."""
@@ -46,6 +45,8 @@ class Task(msgspec.Struct, frozen=True):
     @property
     def is_of_person(self) -> bool:
         """Whether a person has to do it, rather than a node."""
+        from ._task_kinds import TASK_KINDS  # slow to load
+
         return TASK_KINDS[self.does].owner != "node"
 
 

@@ -1,7 +1,6 @@
 """What can be wrong with a node that is online (``docs/reference/nodes.md``, "Reports")."""
 
 from ..hosting._offers import Availability
-from ..lifecycle._task_kinds import NODE_WARNINGS
 from ..reservation._state import with_fields
 
 _MAX_BOOT_IDS = 4
@@ -10,6 +9,8 @@ _CLONE_REASON = "The server has found two machines with the key of this node, so
 
 def list_warnings(node: Availability) -> list[str]:
     """Return the keys of `NODE_WARNINGS` that apply to a node. A later version of the node can report others."""
+    from ..lifecycle._task_kinds import NODE_WARNINGS  # slow to load
+
     names = [f"node_{warning}" for warning in node.warnings]
     if node.is_cloned:
         names.append("node_clone")

@@ -33,7 +33,7 @@ def test_what_serves_is_needed_by_those_who_serve_alone():
             print(error)
         """
     )
-    libraries = "'dnspython>=2.6' 'h11>=0.16' 'jinja2>=3.1' 'starlette>=1.5.1' 'uvicorn>=0.34' 'uvloop>=0.21'"
+    libraries = "'dnspython>=2.9.2' 'h11>=0.16' 'jinja2>=3.1.6' 'starlette>=1.11.2' 'uvicorn>=0.59.1' 'uvloop>=0.24'"
     advice = f"a server needs uvloop, which is not installed: {sys.executable} -m pip install {libraries}"
     assert (done.stdout.splitlines(), done.stderr) == (["[]", advice], "")
 
