@@ -7,6 +7,7 @@ import msgspec
 from ...errors import Conflict
 from ...schema import Property, is_secret
 from ...schema._conversion import InvalidValue
+from ...schema._kinds import Enumeration
 from ...schema._property import read_property
 from ..tables._records import Key
 from ._layout import Layout, is_unset
@@ -75,7 +76,8 @@ class SchemaComparison:
             if name not in data and is_removed:
                 continue
             if name not in data and _loses_default(before, field):
-                data[name] = before.default
+                # A member of an enumeration equals its name, but is stored as its number.
+                data[name] = int(before.default) if isinstance(before.default, Enumeration) else before.default
             if name in data and before.expression != field.expression:
                 data[name] = self._carry_over(data[name], before, field, place)
             if field.reference:
@@ -149,6 +151,8 @@ def _corrects_first_name(before: Property, field: Property) -> bool:
 
 def _reads_the_same(value: object, before: Property, field: Property) -> bool:
     """Return whether another type takes a value as it is, without rounding or respelling it, and shows it alike."""
+    if before.kind.name == "ipport" and value == before.kind.empty():
+        return False  # 65535 also stands for no port, which no other type knows
     try:
         return bool(field.kind.read_alone(value) == value and _show_value(before, value) == _show_value(field, value))
     except InvalidValue:

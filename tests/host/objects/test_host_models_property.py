@@ -393,6 +393,11 @@ def test_no_accepted_change_of_a_type_changes_a_stored_value(stored, later):
     change_type(*stored, later)
 
 
+@pytest.mark.parametrize("stored", [("(ipport)", None), ("(ipport)", OLDER), ('"a,b" (E)', OLDER)])
+def test_neither_a_missing_port_nor_the_default_of_an_enumeration_becomes_a_number(stored):
+    assert not change_type(*stored, "(I)")
+
+
 @pytest.mark.long
 def test_that_holds_for_each_pair_of_types():
     accepted = [change_type(*stored, later) for stored, later in itertools.product(STORED, TYPES)]
