@@ -85,10 +85,6 @@ class Context:
         nodes = find_each(self.directory.get_node, (node_id,))
         return _key_bytes(nodes[node_id].public_key_hex) or None if nodes else None
 
-    def farmer_of(self, node_id: str) -> int | None:
-        """Return the threebot id of a node's farmer; None if the directory does not know it."""
-        return self.nodes.farmers_of((node_id,)).get(node_id)
-
     def farm_of(self, node_id: str) -> int:
         """Return the id of a node's farm; 0 if the directory does not know the node."""
         return self.nodes.farms_of([node_id]).get(node_id, 0)
