@@ -49,11 +49,13 @@ def in_words(error: BaseException) -> str:
     return f"{type(error).__name__}: {text}" if text else type(error).__name__
 
 
-Code = Literal["", "warning", "ignored", "route", "index"]
+Code = Literal["", "warning", "ignored", "route", "index", "login", "no_call", "stranger_limit"]
 """What a front end can know of a message without reading it.
 
 A ``warning`` has to be read before signing, ``ignored`` is about a key of a Compose file that has no effect, ``route``
-says which gateway an order uses, and ``index`` is a problem of a store that a rebuild repairs.
+says which gateway an order uses, and ``index`` is a problem of a store that a rebuild repairs. A server refuses with
+``login`` what needs one, with ``no_call`` a call that it lacks, and with ``stranger_limit`` what callers without a
+login have asked too much of.
 """
 
 
@@ -134,7 +136,7 @@ def _shortened(sentence: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """One validation error in a message or a file."""
+    """One validation error in a request or a file: what is wrong, and at which field or line."""
 
     message: str  # one sentence, without the path
     path: str = ""  # the field, as ``data_reservation.containers[0].node_id``; empty for the whole
@@ -208,6 +210,11 @@ class WorkloadManagerError(Exception):
         """Those of its message, and of all its problems."""
         own = self._message.hints if self._message else ()
         return own + tuple(hint for problem in self.errors for hint in problem.hints)
+
+    @property
+    def code(self) -> Code:
+        """That of its message, if that is a `Message`."""
+        return self._message.code if self._message else ""
 
     @property
     def suggestion(self) -> str:

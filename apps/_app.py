@@ -15,7 +15,7 @@ from ..models.replies import ReservationWithStatus, Status, StatusWorkload
 class App:
     """A customer's app as read from the server at one moment: its reservation and its status.
 
-    An app at one moment. `Client.get` reads it anew.
+    `Client.get` reads it anew.
     """
 
     reservation: Reservation  # with the workloads of its current revision

@@ -82,7 +82,7 @@ def _list_used_currencies(listed: BalanceList, farm_id: int) -> list[str]:
 def draft_deposit(
     manager: Manager, farmer_tid: int, farm: str, customer: str, amount: str, *, source: str, back: bool = False
 ) -> Deposit:
-    """Return the deposit that a farmer has to sign. ``customer`` is her name, her id, or her reference."""
+    """Return the deposit that a farmer has to sign. ``customer`` is the customer's name, id or reference."""
     customer_tid, listed = _find_customer(manager, farmer_tid, customer)
     earlier = {str(balance.farm_id): balance.currency for balance in listed.balances}
     if back and farm in earlier:  # the farm may be gone

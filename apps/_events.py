@@ -19,15 +19,15 @@ class Event:
 
 
 class Step(Event):
-    """An event of an operation: a major step begins or is done."""
+    """An event that tells the caller of an operation on an app, such as ``up``, that a major step begins or is done."""
 
 
 class Progress(Event):
-    """An event of an operation with a detail: what a node does, or a line of a build's output."""
+    """An event with a detail of a running operation such as ``up``: what a node does, or a line of build output."""
 
 
 class Notice(Event):
-    """An event of an operation on an app: a warning or note for the customer, like the `Plan.warnings`."""
+    """An event with a warning or a note for the customer, from a running operation on an app, such as ``up``."""
 
 
 @dataclass(frozen=True)
@@ -42,7 +42,7 @@ class Question(Event):
 
 @dataclass(frozen=True)
 class Signed(Event):
-    """An event of an operation: the server has got the customer's signature of the plan."""
+    """An event that tells the caller of an operation such as ``up`` that the server has the customer's signature."""
 
     app: App
     signatures: SigningProgress | None = None  # who has signed a deletion or an extension

@@ -6,7 +6,6 @@ from functools import partial
 from typing import Literal
 
 from .. import drafts, rules
-from ..client.status._wal import read_left_logs
 from ..drafts.backups._ways_back import iter_way_back_remarks
 from ..drafts.revisions._code_folders import allow_deleting_logs, check_code_folders, inspect_code_folders
 from ..drafts.revisions._data import add_data_plan
@@ -40,7 +39,7 @@ class DataLossConsent:
 
 @dataclass(frozen=True)
 class Planner:
-    """Plans the next revision of an app.
+    """Turns a proposed revision of an app into a plan for the customer to review, after checking it for risks.
 
     Without ``customer``, it trusts the server's texts and asks no node. A plan that needs consent has an
     ``objection``, which whoever shows the plan has to put to the customer.
@@ -134,7 +133,7 @@ class Planner:
 
     def plan_without_logs(self) -> ChangePlan:
         """Plan to try the failed services again, without the logs of databases for which their nodes refused them."""
-        left = [label for workload in self.base.reply.status.workloads for label in read_left_logs(workload.message)]
+        left = [label for workload in self.base.reply.status.workloads for label in workload.left_logs]
         if not left:
             return self.plan(drafts.Change(self.base))
         agreed = [*read_deleted_logs(self.base.current.text), *left]  # a message has room for only some logs

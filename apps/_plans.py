@@ -17,7 +17,7 @@ from ._events import Event, OnEvent
 class Plan[Result]:
     """The base of all plans: a preview of an operation on an app, which the customer reviews and then applies.
 
-    What an operation would do. Its guards have run, and nothing is signed before `apply`.
+    Its guards have run, and nothing is signed before `apply`.
     """
 
     summary: str  # what it is about, in one line
@@ -132,6 +132,6 @@ class ExtensionPlan(Plan[App]):
 
 @dataclass(frozen=True)
 class FurtherPlan(Event):
-    """An event with the plan of a further revision that an operation needs, and could not show at first."""
+    """An event with the preview of an extra revision that a running operation on an app could not show at first."""
 
     plan: ChangePlan

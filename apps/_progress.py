@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 from .. import rules
 from ..client.status._labels import AppLabel
-from ..client.status._pulls import parse_pull
 from ..client.status._updates import advise_on_updates
 from ..common.words import duration
 from ..drafts.backups._ways_back import describe_last_snapshot, is_snapshot_required, lacks_snapshot
@@ -24,6 +23,14 @@ _STATES = {"ok": "running", "error": "failed", "pending": "waiting for its node"
 _BUSY = ("waiting", "pending", "late")
 
 
+class PullProgress(NamedTuple):
+    """How much of a container image a node has downloaded, in MiB."""
+
+    image: str
+    done: float
+    total: float
+
+
 class ProgressLine(NamedTuple):
     """One row of the progress display during a deploy: a workload, its node, its status and the time waited."""
 
@@ -32,6 +39,7 @@ class ProgressLine(NamedTuple):
     status: str  # as `summarize_workload` returns it
     message: str  # what its node does, while it is pending or late
     seconds: int  # how long the operation has waited for it
+    pull: PullProgress | None = None
 
     @property
     def is_busy(self) -> bool:
@@ -43,7 +51,7 @@ class ProgressLine(NamedTuple):
 
 
 class ProgressTracker:
-    """Follows the status of a reservation. With ``only``, it leaves out the services with other global ids.
+    """Turns a reservation's status into progress lines for a deploy. ``only`` limits the services, by global id.
 
     With a ``manager``, it looks up whether an update may go on without a snapshot, before it says so.
 
@@ -64,7 +72,9 @@ class ProgressTracker:
         self._now = 0.0
         self._began: dict[tuple[str, str], float] = {}
         self._ended: dict[tuple[str, str], float] = {}
-        self._reported: dict[tuple[str, str], tuple[str, float]] = {}  # the last text of each line, and its time
+        self._reported: dict[
+            tuple[str, str], tuple[ProgressLine, float]
+        ] = {}  # the last text of each line, and its time
         self._reported_retries: list[str] = []
         self._unsaved = ""  # the warning that an update has no snapshot
         self._unsaved_revision = 0  # the last one that was seen to lack it
@@ -94,7 +104,8 @@ class ProgressTracker:
                 seconds = self._count_seconds(workload)
                 status = summarize_workload(workload)
                 label = app.name_workload(label_workload(workload))
-                self.lines.append(ProgressLine(label, workload.node_id, status, message, seconds))
+                pull = PullProgress(**workload.pull) if message and workload.pull else None
+                self.lines.append(ProgressLine(label, workload.node_id, status, message, seconds, pull))
         reasons = dict.fromkeys(site.message for site in reply.status.sites if site.status == "error")
         self.retries = [f"The gateway retries: {reason}" for reason in reasons]
         if self._unsaved_revision != reply.status.revision and self.has_waited and lacks_snapshot(reply):
@@ -114,10 +125,10 @@ class ProgressTracker:
         new = []
         for line in self.lines:
             key = (line.label, line.node_id)
-            text, reported = self._reported.get(key, ("", 0.0))
-            is_too_soon = parse_pull(text) and parse_pull(line.text) and self._now - reported < _BYTES_INTERVAL
-            if line.text != text and not is_too_soon:
-                self._reported[key] = (line.text, self._now)
+            last, reported = self._reported.get(key, (None, 0.0))
+            is_too_soon = last and last.pull and line.pull and self._now - reported < _BYTES_INTERVAL
+            if last is None or (line.text != last.text and not is_too_soon):
+                self._reported[key] = (line, self._now)
                 new.append(line)
         return new
 

@@ -29,7 +29,7 @@ _VERSION = 1
 _CHUNK_SIZE = 1024 * 1024
 
 
-class Backup(msgspec.Struct, frozen=True, kw_only=True):
+class BackupMetadata(msgspec.Struct, frozen=True, kw_only=True):
     """The metadata of a backup of the server's database, as saved in ``backup.json``."""
 
     layout: int  # the layout of the store
@@ -55,7 +55,7 @@ class StoreContents:
 
 
 class PruneResult(NamedTuple):
-    """The result of pruning old database backups: those deleted, and those kept as they have no store id."""
+    """The result of pruning database backups: the deleted ones, and old ones kept as they name no source database."""
 
     deleted: list[Path]
     unnamed: list[Path]  # backups of earlier versions. They have no store id, so they are kept.
@@ -70,7 +70,7 @@ def backed_up(
     verify: bool = True,
     progress: Progress | None = None,
     number: int = 0,
-) -> Iterator[Backup]:
+) -> Iterator[BackupMetadata]:
     """Implement `Store.backup`. The folder is renamed into place when the block ends.
 
     The store id is a hash of the store's random ``number`` and its path, because a restored copy has the same number.
@@ -81,7 +81,7 @@ def backed_up(
         with new_private_file(data) as output:
             tables.copy(output.fileno(), compact=compact)
         layout, contents = read_copy(folder, progress, checks=verify)
-        backup = Backup(
+        backup = BackupMetadata(
             layout=layout,
             made=int(time.time()),
             size=data.stat().st_size,
@@ -157,10 +157,10 @@ def is_backup(folder: Path) -> bool:
     return (folder / METADATA_FILE).exists()
 
 
-def read_backup(source: Path) -> Backup:
+def read_backup(source: Path) -> BackupMetadata:
     """Return the metadata of a backup. Raise `InputError` if it is missing, or has an unknown format."""
     try:
-        backup = msgspec.json.decode((source / METADATA_FILE).read_bytes(), type=Backup)
+        backup = msgspec.json.decode((source / METADATA_FILE).read_bytes(), type=BackupMetadata)
     except (OSError, msgspec.MsgspecError, UnicodeDecodeError) as error:
         message = f"{source} is not a backup: it has no {METADATA_FILE} that can be read"
         raise InputError(f"{message}; make a backup of a store with `bcdb backup`") from error

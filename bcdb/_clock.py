@@ -73,7 +73,7 @@ def _write_clock(transaction: Transaction, clock: StoredClock) -> None:
 
 
 class Timekeeper:
-    """Gives the time that deadlines follow: the system's clock, minus its jumps and the server's outages.
+    """Gives the time by which reservations expire: the system's clock, minus its jumps and the server's outages.
 
     A gap is a downtime or a forward jump of the clock of more than an hour; the two cannot be told apart. It counts
     until the clock is set back, or `confirm` is called. The time of deadlines is never ahead of the clock, so with a

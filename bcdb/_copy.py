@@ -59,7 +59,7 @@ class _CopyMark(msgspec.Struct, array_like=True, frozen=True):
 
 
 class _Pair(NamedTuple):
-    """What the source and the target of a copy of a store have under one key."""
+    """The entries that two databases have under the same key, compared before one is copied into the other."""
 
     key: tuple[int, bytes]
     wanted: ArchiveEntry | None  # in the source
@@ -68,7 +68,7 @@ class _Pair(NamedTuple):
 
 @dataclass
 class _Comparison:
-    """What a copy of a store would write and remove in its target."""
+    """The differences between two databases, which show whether copying one into the other would lose data."""
 
     checksum: int = 0  # of the target
     differs: bool = False

@@ -41,7 +41,7 @@ class OldReader(NamedTuple):
 
 
 class OldestQueuedWorkload(NamedTuple):
-    """The first row of a node's queue, with the last history entry of its reservation, or b""."""
+    """The first workload in a node's queue on the server, as a check of the database reports it."""
 
     node_id: str
     reservation_id: int
@@ -82,7 +82,7 @@ class DiskStoreCheck(StoreCheck):
 class DatabaseCheck(StoreCheck):
     """The findings of a read-only check of a PostgreSQL database.
 
-    The result of examining a store in a database. For another layout, only the layout and the promises are set.
+    For another layout, only the layout and the promises are set.
     """
 
     layout: int  # the version of its tables; 0 if there are none

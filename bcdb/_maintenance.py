@@ -12,7 +12,7 @@ from ..common.paths import path_exists
 from ..common.private_files import new_private_file
 from ..common.words import count
 from ..errors import Conflict, InputError, NotFound, Unavailable, WorkloadManagerError
-from ._backup import Backup, StoreContents, backed_up, copy_backup, is_backup, read_copy, refuse_problems
+from ._backup import BackupMetadata, StoreContents, backed_up, copy_backup, is_backup, read_copy, refuse_problems
 from ._files import (
     DATA_FILE,
     METADATA_FILE,
@@ -44,7 +44,7 @@ class CompactionResult:
 
 def back_up_store(
     path: str | Path, folder: Path, *, compact: bool = False, verify: bool = True, progress: Progress | None = None
-) -> Backup:
+) -> BackupMetadata:
     """Back up a store, as `Store.backup` does. A store of an earlier layout is copied without an upgrade."""
     if not find_earlier_layout(path):
         with open_store(path, allow_read_only=True) as store:

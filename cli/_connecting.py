@@ -16,7 +16,7 @@ CONNECT_TIMEOUT = 10  # seconds
 
 
 class LoginOptions(NamedTuple):
-    """The options of a command that say where it logs in, and as whom."""
+    """The command-line options that say which server a command connects to, and with which role and key."""
 
     server: str
     role: str | None

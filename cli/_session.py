@@ -60,7 +60,7 @@ REMOTE = ("connect", "role", "login")
 class Session(typer.Context):
     """The state of one command-line run: its shared options, its database or server connection, and its output.
 
-    One run of a command. It is typer's context; `obj` has the given shared options by name.
+    It is typer's context; `obj` has the given shared options by name.
     """
 
     def lookup_default(self, name: str, call: Any = True) -> Any:  # noqa: ANN401, FBT002 - as typer calls it

@@ -56,7 +56,7 @@ def simulated_report(workload: Workload) -> dict[str, Any] | None:
 
 
 class SimulatedNodes:
-    """Plays nodes that run nothing: it remembers their containers, and invents the backups of their apps.
+    """Simulates nodes for ``node simulate`` and the demos: it runs nothing, and invents results and backups.
 
     A backup container takes one when it starts, and one for each revision in which all others are stopped.
     """

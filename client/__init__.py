@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     from ._tunnel import source_address as source_address
     from .agent._agent import NodeAgent
     from .agent._types import InProgress, Round, Workload
-    from .status._pulls import parse_pull as parse_pull
     from .web_names import web_name as web_name
 else:
     _LAZY_NAMES = {
@@ -33,7 +32,6 @@ else:
         ".ssh_protocol": ["ssh_protocol"],
         "._connect": ["connect"],
         "._tunnel": ["is_connected", "source_address"],
-        ".status._pulls": ["parse_pull"],
         "._client": ["Client"],
         "._node_logs": ["read_logs"],
         "._ssh": ["SshConnection"],

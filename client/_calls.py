@@ -1,6 +1,5 @@
 """What the client needs to know about calls: command names, schemas, retries and pages."""
 
-import re
 import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
@@ -11,7 +10,6 @@ import msgspec
 
 from ..engine import CallSchemas, call_of, larger_reply, schemas_of
 from ..engine.runtime._access import add_replies
-from ..errors import WorkloadManagerError
 from ..host.own_calls import ALL_CALLS, CALLS, DIRECTORY_CALLS
 from ..models import FOLDER
 from ..rules import parse_gwid, turn_of
@@ -42,7 +40,6 @@ _LISTS = {
 }
 """The calls that return sorted lists, with the field of the reply, and that by which its entries are sorted."""
 
-_UNKNOWN = re.compile("is (no|not an) argument of")  # as servers of each version say it
 
 type ReadPage = Callable[[Mapping[str, Any]], Awaitable[tuple[Any, bool]]]
 """Makes a call once with the given arguments. Returns the reply, and whether the server has ended its list early."""
@@ -84,19 +81,6 @@ def is_repeatable(name: str, arguments: Mapping[str, Any]) -> bool:
     if name.endswith("_remove") or name in ("recovery_adopt", "recovery_discard"):
         return False  # the second attempt would find nothing to act on
     return name in ALL_CALLS or name in _OWN_READS
-
-
-def lacking(error: WorkloadManagerError, call: str) -> str:
-    """Return what an older server lacks, the call or some of its arguments, or else an empty string.
-
-    This has to match the error's message: released servers send no other sign of it.
-    """
-    if error.message.startswith("there is no command"):
-        return f"call {call}"
-    known = _read_schemas(call).input.properties
-    unknown = {problem.path for problem in error.problems if _UNKNOWN.match(problem.message)}
-    names = ", ".join(field.name for field in known if field.name in unknown)
-    return f"argument {names} of {call}" if names else ""
 
 
 def decode_page(name: str, schema: Schema, reply: bytes) -> tuple[Any, bool]:

@@ -19,7 +19,7 @@ import msgspec
 from .. import rules, signing
 from ..common.event_loops import start_loop
 from ..errors import InputError, Overloaded, PermissionDenied, Unavailable, WorkloadManagerError
-from .ssh_protocol import ALGORITHMS, MAX_REQUEST, Hop, Request, error_of, key_data
+from .ssh_protocol import ALGORITHMS, MAX_REQUEST, Hop, Request, error_of, key_data, read_revision
 
 LOOPBACK = "127.0.0.1"
 _LOGIN_TIMEOUT = 15.0  # seconds for each hop
@@ -76,6 +76,11 @@ class SshConnection:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    @property
+    def revision(self) -> int:
+        """Which requests and fields its node knows, as ``ssh_protocol.REVISION`` counts."""
+        return read_revision(self._connection.get_extra_info("server_version"))
+
     def close(self) -> None:
         """End the connection, and with it all that runs over it."""
         self._call(self._close())
@@ -110,7 +115,7 @@ class SshConnection:
             item[0](item[1])
         collecting.result()
         if process.exit_signal:
-            raise error_of(process.exit_signal[0], self._reword(process.exit_signal[2]))
+            raise error_of(process.exit_signal[0], self._reword(process.exit_signal[2]), self.revision)
         if process.exit_status is None:
             raise self._ended()
         return process.exit_status
@@ -267,7 +272,7 @@ class SshConnection:
 
 
 class _Client(asyncssh.SSHClient):
-    """The callbacks of an SSH connection to a node. They note why it has ended."""
+    """The asyncssh callbacks of a customer's connection to a node, which record why the connection has ended."""
 
     def connection_made(self, conn: asyncssh.SSHClientConnection) -> None:
         self._connection = conn

@@ -17,7 +17,7 @@ _LINK = re.compile(r"\W*(?P<address>\w+://[^#]+)#invitation=(?P<seed>[0-9a-fA-F]
 
 @dataclass(frozen=True)
 class Invitation:
-    """A new user's name, id and link to the grid, as `invite` returns them."""
+    """A new user's name and id, with the expiring link by which they join the grid. `invite` returns it."""
 
     tid: int
     name: str  # as the phonebook spells it

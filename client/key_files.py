@@ -30,7 +30,7 @@ BOX_BYTES = 24 + 16 + 32  # a secret box of 32 bytes, with its nonce and checksu
 class EncryptedSeed(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The ed25519 seed of a signing key, encrypted with a passphrase for a key file.
 
-    An encrypted seed. If its costs are too high, it is refused before the passphrase is asked for.
+    If its costs are too high, it is refused before the passphrase is asked for.
     """
 
     salt: Annotated[bytes, msgspec.Meta(min_length=SALT_BYTES, max_length=SALT_BYTES)]

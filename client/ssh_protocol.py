@@ -25,7 +25,9 @@ ALGORITHMS: dict[str, Any] = {
     "compression_algs": "none",
 }
 
-NOT_UNDERSTOOD = "the node does not understand the request"
+SERVER_NAME = "workloadmanager"
+REVISION = 2
+"""Counts the releases that have added requests or fields. From 2 on, it ends the SSH banner of a node."""
 """How a node begins that error. Released nodes send no other sign of it."""
 _ERRORS = {error.kind: error for error in (Conflict, InputError, NotFound, Overloaded, PermissionDenied, Unavailable)}
 _SSH_KEY = b"\0\0\0\x0bssh-ed25519\0\0\0\x20"
@@ -52,7 +54,7 @@ class Exec(_Request, frozen=True):
 
 
 class Run(_Request, frozen=True):
-    """An SSH request for ``workloadmanager run``.
+    """An SSH request to run a one-off command in a service's container, for ``workloadmanager run``.
 
     Runs a command behind the container's entry point, or behind ``entrypoint``; also if its program does not run.
     """
@@ -74,7 +76,7 @@ class Logs(_Request, frozen=True):
 
 
 class Restart(_Request, frozen=True):
-    """An SSH request to restart a container. It ends when that runs again."""
+    """An SSH request to restart a container. The reply comes when the container runs again."""
 
 
 class Export(_Request, frozen=True):
@@ -99,7 +101,7 @@ class Import(_Request, frozen=True):
 
 
 class Compare(_Request, frozen=True):
-    """An SSH request to check whether importing a tar archive would replace a file by one of another kind.
+    """An SSH request to check whether a tar import would replace a container's file by a folder, or the like.
 
     Fails if its input, an archive whose files can be empty, would replace a file by one of another kind.
     """
@@ -142,13 +144,13 @@ class Written(_Request, frozen=True):
 
 
 class Survey(_Request, frozen=True):
-    """An SSH request for the files of the volume at a mount point: a `SurveyReport`, as JSON."""
+    """An SSH request to list the project files in a container's volume. The reply is a `SurveyReport`, as JSON."""
 
     path: bytes
 
 
 class FindClashes(_Request, frozen=True):
-    """An SSH request for the files that both the customer and the app have changed.
+    """An SSH request to list the files in a volume where a deploy would overwrite what the app has written.
 
     Reads the digests of new files by their paths in the volume at a mount point, as JSON.
 
@@ -166,7 +168,7 @@ class Backup(_Request, frozen=True):
 
 
 class Offer(_Request, frozen=True):
-    """An SSH request that announces the upload of an image.
+    """An SSH request that prepares a node for the upload of an image, and asks which layers the node lacks.
 
     In a code volume: makes room for an image of a ``revision``, and writes a JSON list of its missing blobs.
     """
@@ -187,7 +189,7 @@ class Upload(_Request, frozen=True):
 
 
 class OfferFolder(_Request, frozen=True):
-    """An SSH request that announces the upload of a mounted folder.
+    """An SSH request that prepares a node for the upload of a project's folder, and asks which files it lacks.
 
     In a code volume: reads the `FolderIndex` of a ``revision`` as a zstd stream, and makes room for its files.
 
@@ -200,7 +202,7 @@ class OfferFolder(_Request, frozen=True):
 
 
 class UploadFolder(_Request, frozen=True):
-    """An SSH request that uploads the files of a mounted folder.
+    """An SSH request that uploads to a node the files of a project's folder that a service mounts.
 
     After `OfferFolder`: reads those files as one zstd stream, each after its length. It writes as `Upload` does.
     """
@@ -266,7 +268,7 @@ class Process(msgspec.Struct, frozen=True):
 
 
 class Hop(NamedTuple):
-    """One SSH login on the route to a node. A route has one hop, or two if it goes through a hub."""
+    """One SSH login on the route to a node. A route has one hop, or two if it goes through a jump host."""
 
     host: str
     port: int
@@ -274,14 +276,16 @@ class Hop(NamedTuple):
     user: str  # the global id of a workload on that node
 
 
-class NotUnderstood(InputError):
-    """Raised when a node does not know an SSH request, or one of the request's fields."""
+def read_revision(banner: str) -> int:
+    """Return the `REVISION` that a node names in its SSH banner."""
+    number = banner.partition(f"{SERVER_NAME}_")[2]
+    return int(number) if number.isdecimal() else 1
 
 
-def error_of(kind: str, message: str) -> WorkloadManagerError:
-    """Return the exception for the error that a node has sent."""
-    if kind == InputError.kind and message.startswith(NOT_UNDERSTOOD):
-        return NotUnderstood("its node has an older version, which cannot do this; ask its farmer to upgrade it")
+def error_of(kind: str, message: str, revision: int = REVISION) -> WorkloadManagerError:
+    """Return the exception for the error that a node with some `REVISION` has sent."""
+    if kind == InputError.kind and revision < REVISION:
+        message += "; its node has an older version, which its farmer may have to upgrade for this"
     return _ERRORS.get(kind, Unavailable)(message)
 
 

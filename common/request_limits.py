@@ -104,7 +104,7 @@ def check_arguments(arguments: Mapping[str, object], max_values: int) -> None:
 
 
 class _ValueCounter:
-    """Counts the values of one request, to refuse one that is too large."""
+    """Counts the values in a client's request to the server, and refuses one that is too large or too deep."""
 
     def __init__(self, max_values: int) -> None:
         self._max_values = max_values

@@ -7,8 +7,13 @@ OLDEST_VERSION = "0.22"
 
 def is_too_old(version: str) -> bool:
     """Return whether a version is before `OLDEST_VERSION`. A text that names no version is not."""
+    return is_older(version, OLDEST_VERSION)
+
+
+def is_older(version: str, other: str) -> bool:
+    """Return whether a version is of an earlier release than another, by their first two numbers."""
     numbers = _read_numbers(version)
-    return bool(numbers) and numbers < _read_numbers(OLDEST_VERSION)
+    return bool(numbers) and numbers < _read_numbers(other)
 
 
 def _read_numbers(version: str) -> tuple[int, ...]:

@@ -35,7 +35,7 @@ _PAYMENT: Mapping[str, Callable[[EarningsPayment], str]] = {
 
 
 class Earnings(NamedTuple):
-    """What a farm has earned, as `farms_earnings` returns it on all its pages."""
+    """A farm's earnings by month and by payment, joined from all pages of the API's reply, for tables and CSV."""
 
     months: Sequence[EarningsMonth]
     payments: Sequence[EarningsPayment]  # sorted by when they were confirmed, or began on credit; with deposits

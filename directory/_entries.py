@@ -9,7 +9,7 @@ import msgspec
 
 from ..bcdb import Key, Reader, Store, Transaction
 from ..common.words import brief, shown
-from ..engine import Page
+from ..engine import PageBudget
 from ..errors import NotFound
 from ..models.documents import Amount, FarmEntry
 from ..rules import AVAILABLE, with_fields
@@ -19,7 +19,7 @@ from ._names import check_name, holder_of, resolve_name, skeleton_indexes
 
 
 class SideCollection[T]:
-    """A database collection that is kept beside the entries of users, farms or nodes.
+    """A database collection for the extra data of users, farms or nodes that their models have no fields for.
 
     Extra data of users, farms or nodes that their models have no fields for. A missing document has the default.
     """
@@ -57,7 +57,7 @@ def change_availability(transaction: Transaction, node_id: str, **fields: object
 
 
 class EntrySummary(msgspec.Struct, gc=False):
-    """The fields of users, farms and nodes that a registration needs. Decoding all takes ten times as long."""
+    """The few fields of a stored user, farm or node that a new reservation needs; they decode ten times as fast."""
 
     pubkey: str = ""
     threebot_id: int = 0
@@ -144,7 +144,7 @@ class Entries[E]:
 
     def list(
         self,
-        page: Page | None = None,
+        page: PageBudget | None = None,
         *,
         where: tuple[str, Key] | None = None,
         after: Key | None = None,
@@ -155,7 +155,7 @@ class Entries[E]:
         ``where`` is an index and the value to look up in it. ``after`` is the last key of the previous page.
         """
         entries = []
-        page = page or Page(0, 0)
+        page = page or PageBudget(0, 0)
         with self.store.read() as reader:
             if where:
                 keys = reader.lookup(self.collection, *where, after=after)

@@ -15,7 +15,7 @@ _Documents = Mapping[str, Mapping[Key, bytes]]  # by collection and key
 
 
 class NodeLookups:
-    """The read-only part of `Directory` that the calls about reservations use."""
+    """Looks up the farms, farmers and hardware of many nodes at once, for the calls about reservations. Read-only."""
 
     def __init__(self, store: Store, farms: Entries[FarmEntry]) -> None:
         self.farms = farms

@@ -127,7 +127,7 @@ def _beyond_ascii(name: str) -> str:
 
 
 class _NodeNames:
-    """The names of nodes, which are stored beside their entries."""
+    """The database collection that holds the unique name of each node, by node id."""
 
     collection = "node_name"
 

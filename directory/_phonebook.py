@@ -11,7 +11,7 @@ import msgspec
 
 from ..bcdb import Change, Key, Store, Transaction
 from ..common.words import brief, shown
-from ..engine import Page
+from ..engine import PageBudget
 from ..engine.balances._references import seed_references
 from ..errors import Conflict, InputError, PermissionDenied, Problem
 from ..models.documents import UserEntry
@@ -34,7 +34,7 @@ _MAX_DESCRIPTION_LENGTH = 1000
 
 
 class LastChange(msgspec.Struct, frozen=True, array_like=True):
-    """The last change of a user's entry: its counter (0 for none) and the SHA-256 of the signed text."""
+    """The counter (0 for none) and signed text's SHA-256 of the last change to a user's entry, to refuse replays."""
 
     counter: int = 0
     digest: bytes = b""
@@ -62,7 +62,7 @@ class KeyChange(msgspec.Struct, frozen=True, array_like=True):
 
 
 class _KeyChanges(msgspec.Struct, frozen=True, array_like=True):
-    """The stored changes of a user's key."""
+    """The stored history of a user's public key: its latest changes, and the first key that the user had."""
 
     changes: tuple[KeyChange, ...] = ()
     first_key: str = ""  # it stays when the oldest changes are dropped
@@ -252,9 +252,9 @@ class Phonebook:
 
         ``size`` limits their stored bytes.
         """
-        return self.fill_page(Page(limit, size), name=name, email=email, cursor=cursor)
+        return self.fill_page(PageBudget(limit, size), name=name, email=email, cursor=cursor)
 
-    def fill_page(self, page: Page, *, name: str, email: str, cursor: int) -> builtins.list[UserEntry]:
+    def fill_page(self, page: PageBudget, *, name: str, email: str, cursor: int) -> builtins.list[UserEntry]:
         """Return as many of those users as a page holds."""
         return self.users.list(
             page,

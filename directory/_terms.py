@@ -15,8 +15,8 @@ NO_RULE = AcceptRule()
 _FORMER_NODES = "farm_former_nodes"
 
 
-class OtherPrice(msgspec.Struct, frozen=True):
-    """A price in a currency that the farm model does not have. The entry of such a farm has no prices."""
+class OtherCurrencyPrice(msgspec.Struct, frozen=True):
+    """A farm's resource prices in a currency that the farm model lacks; the farm's own entry then has no prices."""
 
     currency: str
     digits: int  # after the decimal point, in amounts of the currency
@@ -27,10 +27,10 @@ class OtherPrice(msgspec.Struct, frozen=True):
 
 
 class FarmTerms(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A farm's stored terms that its model has no fields for, such as its accept rule, contact and grace."""
+    """A farm's settings that its model lacks, such as whom it accepts automatically, its contact and grace period."""
 
     rule: AcceptRule = NO_RULE
-    price: OtherPrice | None = None
+    price: OtherCurrencyPrice | None = None
     contact: str = ""  # how customers reach the farmer, in her words
     grace: int = DEFAULT_GRACE  # the seconds for which it keeps the data of expired reservations
     iban: str = ""  # for QR codes, without spaces
@@ -66,7 +66,7 @@ def tariff_of(farm: FarmEntry, terms: FarmTerms) -> Tariff | None:
     cru, mru, hru, sru = (Decimal(str(each)) for each in (price.cru, price.mru, price.hru, price.sru))
     account = next(iter(farm.wallet_addresses), "")
     tariff = Tariff(farm.id, farm.threebot_id, str(price.currency), account, cru, mru, hru, sru)
-    return tariff._replace(digits=price.digits) if isinstance(price, OtherPrice) else tariff
+    return tariff._replace(digits=price.digits) if isinstance(price, OtherCurrencyPrice) else tariff
 
 
 def bank_account_of(farm: FarmEntry, terms: FarmTerms) -> tuple[str, str]:

@@ -87,7 +87,7 @@ def _plan_requirements(manager: Manager, customer_tid: int, sources: Sources, sp
 class ProjectDraft:
     """Turns a Compose project into the data of an unregistered reservation, without the customer's signing key.
 
-    A Compose project on its way to a draft. It reads no file and no variable, and contacts no registry.
+    It reads no file and no variable, and contacts no registry.
 
     Its secrets get digests only with a ``digest_key``, as in `Sources`. The first ``up`` that has their values seals
     them again.

@@ -5,67 +5,87 @@ a customer can write it. `OptionFields` are the options of a workload. `ListedOp
 the list ``options`` needs.
 """
 
-# ruff: noqa: D101
-
 from collections.abc import Sequence
 from typing import Literal, NotRequired, TypedDict
 
 
 class SigningRequestFields(TypedDict):
+    """The dictionary type for the model `SigningRequest` in a reservation's JSON, with its defaults filled in."""
+
     signers: list[int]
     quorum_min: int
 
 
 class WrittenSigningRequest(TypedDict, total=False):
+    """The dictionary type for the model `SigningRequest` as a customer can write it in an order: all is optional."""
+
     signers: Sequence[int] | None
     quorum_min: int | None
 
 
 class MountFields(TypedDict):
+    """The dictionary type for the model `Mount` in a reservation's JSON, with its defaults filled in."""
+
     volume_id: str
     mountpoint: str
 
 
 class WrittenMount(TypedDict, total=False):
+    """The dictionary type for the model `Mount` as a customer can write it in an order: all is optional."""
+
     volume_id: str | None
     mountpoint: str | None
 
 
 class ConnectionFields(TypedDict):
+    """The dictionary type for the model `Connection` in a reservation's JSON, with its defaults filled in."""
+
     network_id: str
     ipaddress: str
     public_ip6: bool
 
 
 class WrittenConnection(TypedDict, total=False):
+    """The dictionary type for the model `Connection` as a customer can write it in an order: all is optional."""
+
     network_id: str | None
     ipaddress: str | None
     public_ip6: bool | None
 
 
 class StatsAggregatorFields(TypedDict):
+    """The dictionary type for the model `StatsAggregator` in a reservation's JSON, with its defaults filled in."""
+
     addr: str
     port: int
     secret: str
 
 
 class WrittenStatsAggregator(TypedDict, total=False):
+    """The dictionary type for the model `StatsAggregator` as a customer can write it in an order: all is optional."""
+
     addr: str | None
     port: int | None
     secret: str | None
 
 
 class CapacityFields(TypedDict):
+    """The dictionary type for the model `Capacity` in a reservation's JSON, with its defaults filled in."""
+
     cpu: int
     memory: int
 
 
 class WrittenCapacity(TypedDict, total=False):
+    """The dictionary type for the model `Capacity` as a customer can write it in an order: all is optional."""
+
     cpu: int | None
     memory: int | None
 
 
 class ContainerFields(TypedDict):
+    """The dictionary type for the model `Container` in a reservation's JSON, with its defaults filled in."""
+
     workload_id: int
     node_id: str
     flist: str
@@ -82,6 +102,8 @@ class ContainerFields(TypedDict):
 
 
 class WrittenContainer(TypedDict, total=False):
+    """The dictionary type for the model `Container` as a customer can write it in an order: all is optional."""
+
     workload_id: int | None
     node_id: str | None
     flist: str | None
@@ -98,6 +120,8 @@ class WrittenContainer(TypedDict, total=False):
 
 
 class VolumeFields(TypedDict):
+    """The dictionary type for the model `Volume` in a reservation's JSON, with its defaults filled in."""
+
     workload_id: int
     node_id: str
     size: int
@@ -107,6 +131,8 @@ class VolumeFields(TypedDict):
 
 
 class WrittenVolume(TypedDict, total=False):
+    """The dictionary type for the model `Volume` as a customer can write it in an order: all is optional."""
+
     workload_id: int | None
     node_id: str | None
     size: int | None
@@ -116,6 +142,8 @@ class WrittenVolume(TypedDict, total=False):
 
 
 class ZdbFields(TypedDict):
+    """The dictionary type for the model `Zdb` in a reservation's JSON, with its defaults filled in."""
+
     workload_id: int
     node_id: str
     size: int
@@ -128,6 +156,8 @@ class ZdbFields(TypedDict):
 
 
 class WrittenZdb(TypedDict, total=False):
+    """The dictionary type for the model `Zdb` as a customer can write it in an order: all is optional."""
+
     workload_id: int | None
     node_id: str | None
     size: int | None
@@ -140,6 +170,8 @@ class WrittenZdb(TypedDict, total=False):
 
 
 class PeerFields(TypedDict):
+    """The dictionary type for the model `Peer` in a reservation's JSON, with its defaults filled in."""
+
     public_key: str
     allowed_iprange: list[str]
     endpoint: str
@@ -147,6 +179,8 @@ class PeerFields(TypedDict):
 
 
 class WrittenPeer(TypedDict, total=False):
+    """The dictionary type for the model `Peer` as a customer can write it in an order: all is optional."""
+
     public_key: str | None
     allowed_iprange: Sequence[str] | None
     endpoint: str | None
@@ -154,6 +188,8 @@ class WrittenPeer(TypedDict, total=False):
 
 
 class NetworkResourceFields(TypedDict):
+    """The dictionary type for the model `NetworkResource` in a reservation's JSON, with its defaults filled in."""
+
     node_id: str
     wireguard_private_key_encrypted: str
     wireguard_public_key: str
@@ -163,6 +199,8 @@ class NetworkResourceFields(TypedDict):
 
 
 class WrittenNetworkResource(TypedDict, total=False):
+    """The dictionary type for the model `NetworkResource` as a customer can write it in an order: all is optional."""
+
     node_id: str | None
     wireguard_private_key_encrypted: str | None
     wireguard_public_key: str | None
@@ -172,6 +210,8 @@ class WrittenNetworkResource(TypedDict, total=False):
 
 
 class NetworkFields(TypedDict):
+    """The dictionary type for the model `Network` in a reservation's JSON, with its defaults filled in."""
+
     name: str
     workload_id: int
     iprange: str
@@ -181,6 +221,8 @@ class NetworkFields(TypedDict):
 
 
 class WrittenNetwork(TypedDict, total=False):
+    """The dictionary type for the model `Network` as a customer can write it in an order: all is optional."""
+
     name: str | None
     workload_id: int | None
     iprange: str | None
@@ -190,6 +232,8 @@ class WrittenNetwork(TypedDict, total=False):
 
 
 class KubernetesFields(TypedDict):
+    """The dictionary type for the model `Kubernetes` in a reservation's JSON, with its defaults filled in."""
+
     workload_id: int
     node_id: str
     size: int
@@ -203,6 +247,8 @@ class KubernetesFields(TypedDict):
 
 
 class WrittenKubernetes(TypedDict, total=False):
+    """The dictionary type for the model `Kubernetes` as a customer can write it in an order: all is optional."""
+
     workload_id: int | None
     node_id: str | None
     size: int | None
@@ -216,6 +262,8 @@ class WrittenKubernetes(TypedDict, total=False):
 
 
 class DataFields(TypedDict):
+    """The dictionary type for the model `Data` in a reservation's JSON, with its defaults filled in."""
+
     description: str
     signing_request_provision: SigningRequestFields
     signing_request_delete: SigningRequestFields
@@ -229,6 +277,8 @@ class DataFields(TypedDict):
 
 
 class WrittenData(TypedDict, total=False):
+    """The dictionary type for the model `Data` as a customer can write it in an order: all is optional."""
+
     description: str | None
     signing_request_provision: SigningRequestFields | WrittenSigningRequest | None
     signing_request_delete: SigningRequestFields | WrittenSigningRequest | None
@@ -241,12 +291,16 @@ class WrittenData(TypedDict, total=False):
     expiration_reservation: int | None
 
 
-class FileFields(TypedDict):
+class EmbeddedFileFields(TypedDict):
+    """The dictionary type for `EmbeddedFile` in the signed JSON of a reservation."""
+
     content: str
     mode: NotRequired[int]
 
 
 class HealthcheckFields(TypedDict):
+    """The dictionary type for `Healthcheck` in the signed JSON of a reservation."""
+
     test: NotRequired[Sequence[str]]
     interval: NotRequired[float]
     timeout: NotRequired[float]
@@ -256,11 +310,15 @@ class HealthcheckFields(TypedDict):
 
 
 class RegistryLoginFields(TypedDict):
+    """The dictionary type for `RegistryLogin` in the signed JSON of a reservation."""
+
     username: str
     password: str
 
 
 class BackupOptionsFields(TypedDict):
+    """The dictionary type for `BackupOptions` in the signed JSON of a reservation."""
+
     to: str
     every: NotRequired[int]
     max_pause: NotRequired[float]
@@ -268,6 +326,8 @@ class BackupOptionsFields(TypedDict):
 
 
 class RestoreRequestFields(TypedDict):
+    """The dictionary type for `RestoreRequest` in the signed JSON of a reservation."""
+
     snapshot: str
     number: int
     source: NotRequired[str]
@@ -276,6 +336,8 @@ class RestoreRequestFields(TypedDict):
 
 
 class SiteFields(TypedDict):
+    """The dictionary type for `Site` in the signed JSON of a reservation."""
+
     name: str
     port: int
     workload_id: int
@@ -283,6 +345,8 @@ class SiteFields(TypedDict):
 
 
 class HeadingFields(TypedDict, total=False):
+    """The dictionary type for the header of a revision in its signed JSON, such as its number."""
+
     revision: int
     base: str
     issued: int
@@ -290,6 +354,8 @@ class HeadingFields(TypedDict, total=False):
 
 
 class OptionFields(TypedDict, total=False):
+    """The dictionary type for a workload's Compose-style options in the signed JSON of a reservation."""
+
     name: str
     aliases: Sequence[str]
     entrypoint: Sequence[str]
@@ -299,7 +365,7 @@ class OptionFields(TypedDict, total=False):
     init: bool
     shm_size: int
     tmpfs: Sequence[str]
-    files: dict[str, FileFields]
+    files: dict[str, EmbeddedFileFields]
     healthcheck: HealthcheckFields
     depends_on: dict[str, Literal["service_started", "service_healthy", "service_completed_successfully"]]
     restart: Literal["always", "no", "on-failure", "unless-done"]
@@ -346,4 +412,6 @@ class OptionFields(TypedDict, total=False):
 
 
 class ListedOptions(OptionFields):
+    """The dictionary type for an entry of the signed list ``options``: a workload's id with its options."""
+
     workload_id: int

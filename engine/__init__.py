@@ -40,7 +40,7 @@ from .runtime._replies import ErrorDetails, Reply
 from .transactions._accepting import with_accepted
 from .transactions._changes import HOLD_RELEASED, SUSPENDED, expire_due
 from .transactions._lost_nodes import offline_nodes
-from .transactions._reading import Page, check_numbers, reserved_on_nodes
+from .transactions._reading import PageBudget, check_numbers, reserved_on_nodes
 from .transactions._status import payments_for
 
 if TYPE_CHECKING:
@@ -68,7 +68,7 @@ __all__ = [
     "HistoryCodec",
     "Inbox",
     "Meters",
-    "Page",
+    "PageBudget",
     "Phonebook",
     "RateLimit",
     "Reply",

@@ -1,6 +1,6 @@
 """Deploy the compose.yaml of the current folder, give its service web more memory, move it, and delete it all.
 
-python deploy_and_move.py SERVER USER KEY_FILE: it needs the nodes north and south, and her backup store vault.
+python deploy_and_move.py SERVER USER KEY_FILE: it needs the nodes north and south, and the user's backup store vault.
 """
 
 import sys

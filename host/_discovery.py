@@ -13,7 +13,7 @@ _GROUP = "threebot.packages"  # the entry points of installed packages
 
 
 class PackageStatus(StrEnum):
-    """Whether a package runs: ``found`` before the start, then ``running`` or ``failed``."""
+    """Whether a 3Bot package runs: ``found`` before its start, then ``running`` or ``failed``."""
 
     FOUND = "found"
     RUNNING = "running"
@@ -21,7 +21,7 @@ class PackageStatus(StrEnum):
 
 
 class Stage(StrEnum):
-    """The stages of a package's start: ``manifest``, ``requirements``, ``models``, ``actors``, ``start``."""
+    """A step in a 3Bot package's start: ``manifest``, ``requirements``, ``models``, ``actors`` or ``start``."""
 
     MANIFEST = "manifest"
     REQUIREMENTS = "requirements"
@@ -31,7 +31,7 @@ class Stage(StrEnum):
 
 
 class PackageRecord(NamedTuple):
-    """A package that was found, and its status."""
+    """The loader's record of a 3Bot package that it found: whether the package runs, and if not, why."""
 
     name: str  # the name of its folder if its manifest cannot be read, or its name is taken
     root: Path  # its folder
@@ -51,9 +51,9 @@ class PackageRecord(NamedTuple):
 
 
 class PackageRecords(dict[str, PackageRecord]):
-    """A dictionary of the packages that were found, each with its status.
+    """A dictionary of the 3Bot packages that the loader has found, each with its status.
 
-    The records by name. If two packages have the same name, the second is listed by its path.
+    If two packages have the same name, the second is listed by its path.
     """
 
     @classmethod

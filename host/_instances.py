@@ -21,7 +21,7 @@ _START_TIMEOUT = 5.0  # seconds for which another thread waits for the packages;
 
 @dataclass(eq=False)
 class Instance:
-    """The record of a workload manager in this process, from before its packages start until they have stopped."""
+    """This process's record of a workload manager, for finding it, from before its packages start until they stop."""
 
     handle: WorkloadManager
     runtime: Runtime
@@ -123,7 +123,7 @@ def refuse_default_store(default: Path) -> None:
 class _Marker:
     """A temporary file that tells a program's worker processes which databases the program has opened.
 
-    A temporary file with the stores of a program. Its name comes from the key that only its own workers share.
+    Its name comes from the key that only its own workers share.
     """
 
     def __init__(self) -> None:

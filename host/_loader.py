@@ -30,7 +30,7 @@ _numbers = itertools.count(1)
 
 
 class LoadedPackage(NamedTuple):
-    """A package whose models and actors are loaded."""
+    """A 3Bot package whose manifest is checked, whose models are registered and whose actor classes are imported."""
 
     manifest: Manifest
     actors: Mapping[str, ActorClass]  # by the name of their call

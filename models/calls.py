@@ -7,4 +7,4 @@ from typing import Protocol
 
 
 class CallMethods(Protocol):
-    """An object that has each documented call as a method."""
+    """The protocol, for type checkers, of an object that has each API call of the workload manager as a method."""

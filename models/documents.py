@@ -10,7 +10,7 @@ import msgspec
 
 
 class User(Protocol):
-    """A threebot in the phonebook."""
+    """The protocol of a user (a threebot) as a phonebook returns it: a name and a public key."""
 
     @property
     def name(self) -> str:
@@ -22,7 +22,7 @@ class User(Protocol):
 
 
 class Node(Protocol):
-    """A node in the directory."""
+    """The protocol of a node as the directory of farms and nodes returns it: its farm and its public key."""
 
     @property
     def farm_id(self) -> int:
@@ -34,7 +34,7 @@ class Node(Protocol):
 
 
 class Farm(Protocol):
-    """A farm in the directory."""
+    """The protocol of a farm, a farmer's group of nodes, as the directory returns it: the farmer's user id."""
 
     @property
     def threebot_id(self) -> int:
@@ -84,7 +84,7 @@ class Location(msgspec.Struct, gc=False):
 
 
 class Amount(msgspec.Struct, gc=False):
-    """An amount of each resource: the fields of ``tfgrid.directory.node.resource.amount.1``."""
+    """A node's cores, memory, HDD and SSD: the fields of ``tfgrid.directory.node.resource.amount.1``."""
 
     cru: int = 0
     mru: int = 0

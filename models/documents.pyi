@@ -7,7 +7,7 @@ import msgspec
 from ..schema import Enumeration
 
 class User(Protocol):
-    """A threebot in the phonebook."""
+    """The protocol of a user (a threebot) as a phonebook returns it: a name and a public key."""
 
     @property
     def name(self) -> str:
@@ -18,7 +18,7 @@ class User(Protocol):
         """The ed25519 public key, as 64 hex digits."""
 
 class Node(Protocol):
-    """A node in the directory."""
+    """The protocol of a node as the directory of farms and nodes returns it: its farm and its public key."""
 
     @property
     def farm_id(self) -> int:
@@ -29,7 +29,7 @@ class Node(Protocol):
         """Its ed25519 public key as 64 hex digits; empty if it is not known."""
 
 class Farm(Protocol):
-    """A farm in the directory."""
+    """The protocol of a farm, a farmer's group of nodes, as the directory returns it: the farmer's user id."""
 
     @property
     def threebot_id(self) -> int:
@@ -44,7 +44,7 @@ class Location(msgspec.Struct, gc=False):
     longitude: float = 0
 
 class Amount(msgspec.Struct, gc=False):
-    """An amount of each resource: the fields of ``tfgrid.directory.node.resource.amount.1``."""
+    """A node's cores, memory, HDD and SSD: the fields of ``tfgrid.directory.node.resource.amount.1``."""
 
     cru: int = 0
     mru: int = 0

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class PhonebookMethods(Protocol):
-    """The users, in the store or at a server."""
+    """The protocol of a manager's ``phonebook``, which adds and finds users, in this process or at a server."""
 
     def add(self, *, name: str, public_key: str, tid: int | None = None) -> UserEntry:
         """Add a user."""
@@ -29,7 +29,7 @@ class PhonebookMethods(Protocol):
 
 
 class DirectoryMethods(Protocol):
-    """Farms and nodes, in the store or at a server."""
+    """The protocol of a manager's ``directory``, which adds and finds farms and nodes, locally or at a server."""
 
     def add_farm(self, *, name: str, farmer_tid: int) -> FarmEntry:
         """Add the farm of a user."""
@@ -62,7 +62,7 @@ class DirectoryMethods(Protocol):
 
 
 class Manager(CallMethods, Protocol):
-    """The result of `workloadmanager.start` or of `workloadmanager.connect`, for code that works with both."""
+    """The common protocol of a local manager (`workloadmanager.start`) and a client (`workloadmanager.connect`)."""
 
     @property
     def phonebook(self) -> PhonebookMethods:
@@ -81,7 +81,7 @@ class Manager(CallMethods, Protocol):
 
 
 class CallProxy(CallMethods):
-    """Has each call as a method, and passes its name and arguments to a function that makes it."""
+    """A proxy that has each API call as a method, and forwards the call's name and arguments to a given function."""
 
     def __init__(self, make_call: Callable[[str, Mapping[str, object]], object]) -> None:
         self._make_call = make_call

@@ -26,7 +26,7 @@ _RECOVERY_INTERVAL = 10.0  # the same while the server lacks something, or the n
 
 
 class InventoryReporter:
-    """Tells the server which workloads this node has, so that a restored database finds what it lacks."""
+    """Reports a node's workloads to the server, so that a server restored from backup finds those that it lacks."""
 
     def __init__(self, manager: Manager, node_id: str, trust: SignatureVerifier) -> None:
         self._manager = manager

@@ -5,6 +5,7 @@ from contextlib import suppress
 from pathlib import Path
 from weakref import WeakKeyDictionary
 
+from ..client.agent._types import NodeMessage
 from .system._proc import is_alive
 from .system._workload import VersionRecord
 from .tasks._task import Task
@@ -43,7 +44,8 @@ class Liveness:
         found_dead = self._found_dead.setdefault(task, now)
         delay = _SERVICE_DELAY if task.workload.options.restart == "always" else _JOB_DELAY
         if now - found_dead >= delay:
-            task.fail_if_ok("its program has ended, and podman has not said why yet", "ended")
+            headline = "its program has ended"
+            task.fail_if_ok(NodeMessage(f"{headline}, and podman has not said why yet", headline=headline), "ended")
 
 
 def _find_monitors() -> dict[str, int]:

@@ -21,7 +21,7 @@ from .traffic._recorder import TrafficRecorder
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NetworkLifecycle:
-    """Sets up, maintains and deletes networks. Its methods run in the thread of a task."""
+    """Sets up, maintains and deletes the network workloads on a node. Its methods run in each workload's thread."""
 
     tasks: Tasks
     networks: NetworkManager

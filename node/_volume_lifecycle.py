@@ -21,7 +21,7 @@ from .uploads._volume import CodeVolume
 
 @dataclass(frozen=True, slots=True)
 class VolumeLifecycle:
-    """Mounts and grows volumes.
+    """Mounts and grows the volumes on a node, and stops their containers when a resize or a deletion needs that.
 
     `run` is the work of a task. `pause_users` and `end_users` start tasks, so only the agent's thread calls them.
     """

@@ -47,7 +47,7 @@ class SchemaLine(msgspec.Struct, frozen=True):
 
 
 class UnparsedSchema(msgspec.Struct, eq=False):
-    """A schema before its properties are parsed."""
+    """A data schema as read from its source file: its url, its help text and its lines, which are not parsed yet."""
 
     url_text: str  # as written, for the md5
     source: str

@@ -66,8 +66,8 @@ def _split(text: str) -> list[str]:
     return [item for item in items if item]
 
 
-class FreeKind(Kind):
-    """The schema types for free-form data.
+class FreeFormKind(Kind):
+    """The schema types ``dict`` and ``json``, whose values are free-form data without declared fields.
 
     ``dict``: an object with string keys; ``json``: any JSON value except a string, which is parsed as JSON.
     """
@@ -138,7 +138,7 @@ def _read_key(key: object, _conversion: Conversion, _path: str) -> str:
         raise InvalidValue(f"has a key that {refusal}") from refusal
 
 
-FREE_DATA = {"dict": FreeKind("dict", dict), "json": FreeKind("json", object)}
+FREE_DATA = {"dict": FreeFormKind("dict", dict), "json": FreeFormKind("json", object)}
 """The types of free data, by their letters."""
 
 ObjectsOf = Callable[[str], Kind]

@@ -39,7 +39,7 @@ class SchemaReference(NamedTuple):
 
 
 class SchemaBlock(NamedTuple):
-    """A schema between two code fences in a docstring."""
+    """The text and the position of a data schema that an actor's docstring declares between code fences."""
 
     text: str  # without common indentation
     line: int  # how many lines of the docstring come before it

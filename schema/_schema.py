@@ -304,7 +304,7 @@ class CompiledType:
 
 
 class StructMaker:
-    """Creates the type of a schema's objects on first use. The type refuses unknown fields."""
+    """Generates the ``msgspec.Struct`` class of a data schema on first use. The class refuses unknown fields."""
 
     def __init__(self, lookup: Callable[[str], Schema], reduce: Callable[[Value], object]) -> None:
         self._lookup = lookup

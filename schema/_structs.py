@@ -91,7 +91,7 @@ _COPYING = {"__copy__": _copy_object, "__deepcopy__": _copy_object}
 
 
 class _Placeholder(str):
-    """A string that ``repr`` shows without quotes."""
+    """Stands in for a secret or a long value in the ``repr`` of a schema's object, and prints without quotes."""
 
     __slots__ = ()
     __repr__ = str.__str__

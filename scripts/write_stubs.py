@@ -50,9 +50,7 @@ PLAIN_HEAD = '''"""The keys of a signed text. `make stubs` writes this file from
 Each model has two types: `ContainerFields` is a container with its defaults filled in, and `WrittenContainer` is one as
 a customer can write it. `OptionFields` are the options of a workload. `ListedOptions` adds its id, which each entry of
 the list ``options`` needs.
-"""
-
-# ruff: noqa: D101'''
+"""'''
 
 PARTIAL = "TypedDict, total=False"
 
@@ -131,18 +129,22 @@ def render_plain_data(registry: Registry) -> Iterator[str]:
         yield render_complete_model(registry.get(url))
         yield render_written_model(registry.get(url))
     for struct in (*list_inner_structs(WorkloadOptions), Site):
-        yield render_typed_dict(f"{struct.__name__}Fields", list_struct_keys(struct))
+        summary = f"The dictionary type for `{struct.__name__}` in the signed JSON of a reservation."
+        yield render_typed_dict(f"{struct.__name__}Fields", summary, list_struct_keys(struct))
     heading = {field.name: find_json_type(field.type) for field in msgspec.structs.fields(RevisionHeader)}
-    yield render_typed_dict("HeadingFields", heading, PARTIAL)
+    summary = "The dictionary type for the header of a revision in its signed JSON, such as its number."
+    yield render_typed_dict("HeadingFields", summary, heading, PARTIAL)
     options = {field.name: find_json_type(field.type) for field in msgspec.structs.fields(WorkloadOptions)}
     owner = {"workload_id": options.pop("workload_id")}
-    yield render_typed_dict("OptionFields", options, PARTIAL)
-    yield render_typed_dict("ListedOptions", owner, "OptionFields")
+    summary = "The dictionary type for a workload's Compose-style options in the signed JSON of a reservation."
+    yield render_typed_dict("OptionFields", summary, options, PARTIAL)
+    summary = "The dictionary type for an entry of the signed list ``options``: a workload's id with its options."
+    yield render_typed_dict("ListedOptions", summary, owner, "OptionFields")
 
 
-def render_typed_dict(name: str, keys: Mapping[str, str], bases: str = "TypedDict") -> str:
+def render_typed_dict(name: str, summary: str, keys: Mapping[str, str], bases: str = "TypedDict") -> str:
     """Return the class of a dictionary. ``keys`` has the annotation of each key."""
-    lines = [f"class {name}({bases}):"]
+    lines = [f"class {name}({bases}):", f'    """{summary}"""', ""]
     lines += [f"    {key}: {annotation}" for key, annotation in keys.items()]
     return "\n".join(lines)
 
@@ -166,7 +168,8 @@ def render_complete_model(schema: Schema) -> str:
     name = DOCUMENT_TYPES[schema.url]
     for key in OMITTED_FIELDS.get(name, ()):
         keys[key] = f"NotRequired[{keys[key]}]"
-    return render_typed_dict(f"{name}Fields", keys)
+    summary = f"The dictionary type for the model `{name}` in a reservation's JSON, with its defaults filled in."
+    return render_typed_dict(f"{name}Fields", summary, keys)
 
 
 def render_written_model(schema: Schema) -> str:
@@ -180,7 +183,8 @@ def render_written_model(schema: Schema) -> str:
             annotation = f"Sequence[{annotation}]"
         keys[field.name] = f"{annotation} | None"
     name = DOCUMENT_TYPES[schema.url]
-    return render_typed_dict(f"Written{name}", keys, PARTIAL)
+    summary = f"The dictionary type for the model `{name}` as a customer can write it in an order: all is optional."
+    return render_typed_dict(f"Written{name}", summary, keys, PARTIAL)
 
 
 def find_plain_item_type(field: Property) -> str:

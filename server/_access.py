@@ -80,7 +80,7 @@ class MinuteCounter:
 
 
 class Authenticator:
-    """Authenticates clients. The actors authorize their calls.
+    """Verifies the logins of the server's clients, by secret, key or session token. The actors authorize the calls.
 
     Secrets and tokens are looked up by their hashes, so lookups leak nothing to a timing attack.
     """
@@ -400,8 +400,8 @@ class Worker(Actor):
 
 
 class Login(Worker):
-    """The actor that verifies logins."""
+    """The actor that verifies the logins of clients, so that this work does not block the server's event loop."""
 
 
 class Watch(Worker):
-    """The actor that collects health and metrics."""
+    """The actor that collects the server's health status and metrics, so that this does not block the event loop."""

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 
 from ..engine import RateLimit
-from ..errors import Overloaded
+from ..errors import Message, Overloaded
 from ._access import MinuteCounter, TooManyRequests, remember
 from ._grants import Grant
 from ._options import Limits
@@ -57,7 +57,7 @@ class ConnectionSlot:
 
 @dataclass(slots=True)
 class _Usage:
-    """The connections and the memory that clients without a login hold, at one address or at all."""
+    """The connections and memory that the server's clients without a login hold, for one IP address or in total."""
 
     slots: OrderedDict[ConnectionSlot, None] = field(default_factory=OrderedDict)  # the oldest first
     size: int = 0
@@ -166,7 +166,7 @@ class StrangerBudget:
         if self._calls.add(address) > limit:
             self._calls.subtract(address)
             message = f"an address can make {limit} calls a minute without a login (maximum_stranger_calls)"
-            raise TooManyRequests(f"{message}; log in, or wait a minute")
+            raise TooManyRequests(Message(message, "log in, or wait a minute", code="stranger_limit"))
 
     def refund_call(self, host: str) -> None:
         """Take back the count of one call."""
@@ -220,7 +220,7 @@ class StrangerBudget:
     def _refuse(self, slot: ConnectionSlot, limit: str) -> Overloaded:
         self._count_refusal(slot, limit)
         self.leave(slot)
-        return Overloaded(f"{limit}; try again in a moment, and log in")
+        return Overloaded(Message(limit, "try again in a moment, and log in", code="stranger_limit"))
 
 
 def _describe_excess(usage: _Usage, max_connections: int, max_bytes: int) -> tuple[str, str] | None:

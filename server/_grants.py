@@ -10,7 +10,7 @@ from ..rules import node_key
 
 @dataclass(eq=False)
 class Grant:
-    """The role that one login has earned. A connection or a session token holds it."""
+    """The server's revocable record of the role that a client has logged in as, held by a connection or a session."""
 
     caller: Caller
     key: bytes = b""  # the public key that verified the login; empty for a secret

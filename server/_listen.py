@@ -31,7 +31,7 @@ _CONNECT_TIMEOUT = 1.0  # seconds; a server that is too busy to accept within th
 
 @dataclass(frozen=True, slots=True)
 class Listener:
-    """A listening socket."""
+    """A TCP or Unix socket on which the server accepts clients, with its bound address."""
 
     address: Address  # an IP address with the actual port, or a path
     socket: socket.socket

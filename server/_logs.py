@@ -27,7 +27,7 @@ logger = logging.getLogger(__name__)
 
 
 class TextLines(logging.Formatter):
-    """Formats each record as a line: time in UTC, level, logger, message, and its extra fields.
+    """A log formatter that writes each record as a line: time in UTC, level, logger, message, and extra fields.
 
     A traceback follows on indented lines. Control characters are escaped, so that clients cannot add lines or control a
     terminal.
@@ -52,7 +52,7 @@ class TextLines(logging.Formatter):
 
 
 class JsonLines(TextLines):
-    """Formats each record as a JSON object: ``time``, ``level``, ``logger``, ``message``, and its extra fields.
+    """A log formatter that writes each record as JSON: ``time``, ``level``, ``logger``, ``message``, extra fields.
 
     The field ``exception`` has the traceback.
     """

@@ -15,7 +15,7 @@ from ..common.words import brief
 from ..engine import CallActor, CallDeclaration, Caller, Context, Role, call_of, check_access, sees_queues
 from ..engine.runtime._access import OWN_NAMESPACE
 from ..engine.runtime._waiting import WaitingRequest
-from ..errors import NotFound
+from ..errors import Message, NotFound
 from ..host import CallDispatcher, Health, ServerCounters
 from ..host.own_calls import ALL_CALLS, CALLS, DIRECTORY_CALLS, PHONEBOOK_CALLS
 from ..schema import closest
@@ -67,7 +67,7 @@ class CommandRoute:
 
 
 class CommandNames:
-    """The names of all calls on the wire, in any letter case (``docs/http.md``, "Redis names").
+    """The server's table from call names, in any letter case, to their actors (``docs/http.md``, "Redis names").
 
     Arguments:
         own: the calls of this package that run; a host can have its own directory and phonebook.
@@ -99,7 +99,7 @@ class CommandNames:
         by_ending = {each.rpartition(".")[2]: first for each, first in reversed(known)}
         meant = closest(text.rpartition(".")[2], by_ending)
         guess = f'; did you mean "{by_ending[meant]}"?' if meant else ""
-        return NotFound(f'there is no command "{brief(text)}"{self.failures}{guess}')
+        return NotFound(Message(f'there is no command "{brief(text)}"{self.failures}{guess}', code="no_call"))
 
     def _add(self, actors: Actors, namespace: str, prefixes: Iterable[str], dot: str = "_") -> None:
         for name, actor_class in actors.items():

@@ -21,14 +21,14 @@ from .._balances import StatementLine
 
 
 class DepositReceipt(msgspec.Struct, frozen=True):
-    """A farmer's signed deposit, as the arguments of `sign_deposit`."""
+    """A farmer's signed record of a payment into a prepaid balance, as the arguments of `sign_deposit`."""
 
     json: str
     signature: str
 
 
 class ResendResult(NamedTuple):
-    """What has become of the receipts of deposits that were sent to the server again."""
+    """The result of sending saved receipts of deposits to a restored server again: counted, refused or not sent."""
 
     counted: list[Deposit]
     refused: list[tuple[Deposit, WorkloadManagerError]]

@@ -168,7 +168,7 @@ def _copy_member(archive: tarfile.TarFile, member: tarfile.TarInfo) -> Iterator[
 
 
 class _ChunkReader(io.RawIOBase):
-    """Lets tarfile read some chunks of bytes as a file."""
+    """A read-only file object over an iterator of byte chunks, so that tarfile can read a streamed archive."""
 
     def __init__(self, chunks: Iterator[bytes]) -> None:
         self._chunks = chunks

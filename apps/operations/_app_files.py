@@ -29,9 +29,9 @@ _MAX_NAMED = 8
 
 
 class AppFiles:
-    """Compares the customer's files with those that an app has changed in its volumes.
+    """Prepares the upload of a Compose project's files to an app's volumes, and finds clashes with the app's edits.
 
-    The files of one app. ``keys`` are the customer's; ``given_up`` has the entries of ``--delete-data``.
+    ``keys`` are the customer's; ``given_up`` has the entries of ``--delete-data``.
 
     Give `find_deployed` to the reader of the project, and then call `pack`.
 

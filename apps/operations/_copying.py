@@ -30,7 +30,7 @@ _WAYS_TO_FIT = (
 
 @dataclass(frozen=True)
 class CopyDestination:
-    """Where the copy of an app runs, for how long, and where its backups go."""
+    """The node constraints, duration and backup settings for the new reservation of a moved or restored app."""
 
     requirements: drafts.Requirements
     seconds: int  # 0 for the default
@@ -50,7 +50,7 @@ class CopyDestination:
 
 @dataclass(frozen=True, kw_only=True)
 class CopyOrder:
-    """What the new reservation is made from when an app is moved, or restored as a new one."""
+    """Plans the new reservation for an app that is moved or restored, from its definition and a backup snapshot."""
 
     name: str
     copy: drafts.AppCopy

@@ -37,7 +37,7 @@ from ._uploading import upload
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class UpOptions:
-    """The flags of ``up``: what a customer asks for beside the file."""
+    """The options of the operation ``up``, which deploys an app: placement, backups, builds and consent to risks."""
 
     choices: drafts.Choices
     placement: PlacementOptions

@@ -26,7 +26,7 @@ _ADDRESSES = ("ipaddr", "iprange", "ipport")  # the types whose defaults only lo
 
 
 class Layout:
-    """Maps the objects of one version of a model to stored documents, with their collection and indexes."""
+    """Maps the objects of one version of a package's data model to database documents and their indexes."""
 
     def __init__(self, registry: Registry, url: str, package: str) -> None:
         self.schema = registry.get(url)

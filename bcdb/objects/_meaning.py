@@ -19,7 +19,7 @@ _EMPTY: tuple[object, ...] = (None, "", [], {})  # how people see a value that i
 
 
 class _Place(NamedTuple):
-    """The position of a nested object within a stored object, while two versions of a model are compared."""
+    """The path of a nested object in a stored one, in the check that a package's changed model still reads its data."""
 
     key: Key
     earlier_url: str

@@ -24,7 +24,7 @@ _MAX_STEPS = 16  # rows of an index to step over; a longer way takes a new looku
 
 
 class _Objects(Layout):
-    """Reads and writes the objects of a model, for `Model` and `ModelTransaction`."""
+    """Implements saving, loading and searching the objects of a package's data model in a given transaction."""
 
     def check(self, obj: Object) -> Object:
         """Return a checked copy of an object that is to be saved."""
@@ -148,7 +148,7 @@ class _Objects(Layout):
 
 
 class Model:
-    """The stored objects of one model of a package. `PackageContext.model` returns it. All methods are thread-safe."""
+    """Saves and finds the objects of a package's data model. `PackageContext.model` returns it. It is thread-safe."""
 
     def __init__(self, store: Store, registry: Registry, url: str, *, package: str) -> None:
         self._store = store
@@ -208,7 +208,7 @@ class Model:
 
 
 class ModelTransaction:
-    """A `Model` inside a transaction. It sees the transaction's own writes, and returns objects in place of futures."""
+    """Saves and finds a data model's objects in one transaction. It sees its own writes, and returns no futures."""
 
     def __init__(self, layout: _Objects, transaction: Transaction) -> None:
         self._objects = layout

@@ -59,7 +59,7 @@ class DatabaseLostError(Unavailable):
 
 
 class FailoverBackoff:
-    """Waits between retries during a failover. After `OUTAGE_TIMEOUT`, each further change or reader is tried once."""
+    """Waits between retries during a PostgreSQL failover. After `OUTAGE_TIMEOUT`, each operation is tried once."""
 
     def __init__(self) -> None:
         self._attempts = 0
@@ -94,7 +94,7 @@ class FailoverBackoff:
 
 
 class DatabaseConnection(psycopg.Connection[Row]):
-    """A connection that closes if the server does not answer in time, and that counts warnings."""
+    """A PostgreSQL connection that closes if the database does not answer in time, and that counts its warnings."""
 
     def __init__(self, pgconn: psycopg.pq.abc.PGconn) -> None:
         super().__init__(pgconn)
@@ -152,7 +152,7 @@ class DatabaseConnection(psycopg.Connection[Row]):
 
 
 class DatabaseConnections:
-    """The connections to one database: a pool for readers, which the caller opens, and single ones for changes."""
+    """Manages the connections to PostgreSQL: a pool for reads, which the caller opens, and single ones for writes."""
 
     def __init__(self, url: str) -> None:
         given = _parse_url(url)

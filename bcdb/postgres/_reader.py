@@ -143,7 +143,7 @@ class PostgresView(View):
 
 
 class PostgresReader(TablesReader):
-    """A database reader that searches reservations by SQL columns, and reads by key as every backend does."""
+    """A read transaction on PostgreSQL. It searches reservations with SQL, and reads all else by key."""
 
     _view: PostgresView
 

@@ -16,7 +16,7 @@ from ..tables._view import View
 from ._connections import SCAN_TIMEOUT, DatabaseConnection, DatabaseConnections, Row, translated
 from ._layout import LAYOUT, WRITER, find_layout, prepare
 from ._reader import PostgresReader, PostgresView, has_work
-from ._transaction import ChangingView, PostgresCommitter, PostgresTransaction, changing
+from ._transaction import PostgresCommitter, PostgresTransaction, WritablePostgresView, changing
 
 _SETTINGS = """
     SELECT name, setting FROM pg_settings
@@ -118,7 +118,7 @@ class PostgresStore(Store):
             self._connections.release(connection)
 
     @contextmanager
-    def _writable_view(self) -> Iterator[ChangingView]:
+    def _writable_view(self) -> Iterator[WritablePostgresView]:
         try:
             with self._connections.open(SCAN_TIMEOUT) as connection, changing(connection, lock_timeout=0) as view:
                 view.refresh()

@@ -74,13 +74,13 @@ def _statements(table: str) -> tuple[str, str]:
     return remove, f"{write} ON CONFLICT ({key}) DO UPDATE SET {changes}"
 
 
-class ChangingView(PostgresView, WritableView):
+class WritablePostgresView(PostgresView, WritableView):
     """A key-value view of the PostgreSQL tables inside a write transaction.
 
     The writable view; only one server has it at a time. It buffers its writes, and flushes them before a search.
     """
 
-    def __init__(self, connection: DatabaseConnection, outer: ChangingView | None = None) -> None:
+    def __init__(self, connection: DatabaseConnection, outer: WritablePostgresView | None = None) -> None:
         super().__init__(connection)
         # A cache of values by key. It has all unsent rows, so anything else can be read from the database.
         self.known: dict[tuple[str, bytes], bytes | None] = outer.known if outer else {}
@@ -168,8 +168,8 @@ class ChangingView(PostgresView, WritableView):
         self.refresh()
 
     @contextmanager
-    def nested(self) -> Iterator[ChangingView]:
-        part = ChangingView(self.connection, self)
+    def nested(self) -> Iterator[WritablePostgresView]:
+        part = WritablePostgresView(self.connection, self)
         try:
             yield part
         except psycopg.Error:
@@ -187,9 +187,9 @@ class ChangingView(PostgresView, WritableView):
 
 
 class PostgresTransaction(PostgresReader, TablesTransaction):
-    """A write transaction on PostgreSQL that fills the search columns, and writes by key as all backends do."""
+    """A write transaction on PostgreSQL. It writes by key, and fills the SQL columns for searching reservations."""
 
-    _view: ChangingView
+    _view: WritablePostgresView
 
     def store(self, record: Record, *, moves: bool = True) -> None:
         """Write a reservation and its searchable columns. ``moves`` is set if it is new, or changes its state."""
@@ -230,13 +230,13 @@ class UnconfirmedError(psycopg.OperationalError):
 
 
 @contextmanager
-def changing(connection: DatabaseConnection, *, lock_timeout: int = 5000) -> Iterator[ChangingView]:
+def changing(connection: DatabaseConnection, *, lock_timeout: int = 5000) -> Iterator[WritablePostgresView]:
     """Write in one transaction, for a block that commits at its end. Other servers wait meanwhile.
 
     After any psycopg error except `UnconfirmedError`, nothing was stored. ``lock_timeout`` is how long to wait
     for each lock, in milliseconds; 0 for no limit.
     """
-    view = ChangingView(connection)
+    view = WritablePostgresView(connection)
     is_committing = False
     try:
         with connection.together():
@@ -263,7 +263,7 @@ def changing(connection: DatabaseConnection, *, lock_timeout: int = 5000) -> Ite
 
 
 class PostgresCommitter(Committer):
-    """Commits changes. Each transaction stores a sequence number, which shows whether an unanswered commit happened."""
+    """Commits writes to PostgreSQL. A stored sequence number shows whether a commit without a reply succeeded."""
 
     def __init__(self, connections: DatabaseConnections) -> None:
         self.location = connections.location

@@ -26,20 +26,20 @@ class ArchiveEntry(msgspec.Struct, array_like=True, frozen=True):
 
 
 class ReservationEntry(ArchiveEntry, frozen=True, tag="reservation"):
-    """A reservation in an archive of the store."""
+    """A reservation, as an item of an exported database archive."""
 
     record: Record
 
 
 class HistoryEntry(ArchiveEntry, frozen=True, tag="history"):
-    """An entry of a reservation's history in an archive of the store."""
+    """One event of a reservation's history, as an item of an exported database archive."""
 
     reservation_id: int
     entry: bytes
 
 
 class PendingEntry(ArchiveEntry, frozen=True, tag="pending"):
-    """A row of a node's queue of workloads in an archive of the store."""
+    """A workload that is queued for a node, as an item of an exported database archive."""
 
     node_id: str
     reservation_id: int
@@ -47,7 +47,7 @@ class PendingEntry(ArchiveEntry, frozen=True, tag="pending"):
 
 
 class SignatureEntry(ArchiveEntry, frozen=True, tag="signature"):
-    """A used signature in an archive of the store."""
+    """The record that a single-use signature has been used, as an item of an exported database archive."""
 
     tid: int
     digest: bytes
@@ -55,14 +55,14 @@ class SignatureEntry(ArchiveEntry, frozen=True, tag="signature"):
 
 
 class CounterEntry(ArchiveEntry, frozen=True, tag="counter"):
-    """A counter in an archive of the store."""
+    """The name and the value of a persistent counter, as an item of an exported database archive."""
 
     name: str
     value: int
 
 
 class DocumentEntry(ArchiveEntry, frozen=True, tag="document"):
-    """A document of a collection in an archive of the store."""
+    """A document of a named collection, as an item of an exported database archive."""
 
     collection: str
     key: Key

@@ -19,7 +19,7 @@ _WRONG_TYPE = "it was written with a value of a wrong type, which a rebuild conv
 
 
 class IndexedRecord(NamedTuple):
-    """A reservation or a document of a collection, with the index rows that it should have."""
+    """A stored reservation or document with the index entries it should have, for checking or rebuilding indexes."""
 
     key: Key
     label: str  # its name in messages

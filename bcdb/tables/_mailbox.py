@@ -22,7 +22,7 @@ _ANSWERS = keys.MAILBOX + b"a"
 
 
 class Mailbox:
-    """Reads the table in which customers' questions to nodes, and the answers, wait."""
+    """Reads the database table that relays customers' log and usage requests to nodes, and the replies back."""
 
     def __init__(self, view: View) -> None:
         self._view = view
@@ -55,7 +55,7 @@ class Mailbox:
 
 
 class WritableMailbox(Mailbox):
-    """Reads and changes the table in which customers' questions to nodes, and the answers, wait."""
+    """Reads and writes the database table that relays customers' log and usage requests to nodes, and the replies."""
 
     _view: WritableView
 

@@ -91,7 +91,7 @@ class Document(msgspec.Struct, frozen=True, array_like=True):
 
 
 class SignatureUse(msgspec.Struct, frozen=True, array_like=True):
-    """What a single-use signature was used for: a reservation id and a purpose."""
+    """The stored record of the reservation and the purpose for which a single-use signature has been used."""
 
     reservation_id: int
     purpose: str
@@ -114,7 +114,7 @@ EVERYTHING = Filter()
 
 
 class PrefetchHint(msgspec.Struct, frozen=True, kw_only=True):
-    """A prefetch hint: what a change will read. It saves round trips to a database."""
+    """Names the reservation and the signature that a database write will read, to fetch them in fewer round trips."""
 
     reservation_id: int = 0  # a reservation; 0 for none
     tid: int = 0  # the signer of ``digest``
@@ -132,7 +132,7 @@ class Statistics(msgspec.Struct, frozen=True):
 
 
 class Histogram:
-    """Counts values in buckets. It is not thread-safe."""
+    """A histogram for the database's metrics, such as the durations of commits. It is not thread-safe."""
 
     __slots__ = ("bounds", "counts", "total")
 
@@ -147,8 +147,8 @@ class Histogram:
         self.total += value
 
 
-class Timeline(Histogram):
-    """A histogram that also keeps the largest value of each minute of the last hour."""
+class PeakHistogram(Histogram):
+    """A histogram of commit durations that also keeps the largest value of each minute of the last hour."""
 
     def __init__(self, bounds: tuple[float, ...]) -> None:
         super().__init__(bounds)
@@ -171,7 +171,7 @@ class Timeline(Histogram):
 
 
 class StoreSize(NamedTuple):
-    """The size of a store's file, and the space left."""
+    """The size of the database's file, and the space that is left for it."""
 
     size: int  # its bytes; a store in memory has a temporary file
     in_use: int  # the bytes that are in use; the rest is reused before the file grows
@@ -188,12 +188,14 @@ class DurabilityGuarantee(NamedTuple):
 
 
 class WriterMetrics:
-    """The metrics of a store's writer since its start."""
+    """The metrics of the database's writer thread since its start: batch sizes, commit durations and failures."""
 
     def __init__(self) -> None:
         self.batches = Histogram(_BATCH_BUCKETS)  # how many changes each transaction had
         self.transactions = Histogram(_DURATION_BUCKETS)  # the seconds of each transaction, with its commit
-        self.commits = Timeline(_DURATION_BUCKETS)  # the seconds of each commit alone, which is mostly the disk's time
+        self.commits = PeakHistogram(
+            _DURATION_BUCKETS
+        )  # the seconds of each commit alone, which is mostly the disk's time
         self.failed = 0  # how many transactions could not be stored
         self.refused_at = 0.0  # when that happened last, by `time.monotonic`; 0 for never
         self.busy_since = 0.0  # when it began with the current changes, by the same clock; 0 while it is idle

@@ -23,7 +23,7 @@ ENDED = "this reader has ended or its store is closed; read inside its `with` bl
 class View(ABC):
     """The interface for reading the database's ordered key-value tables, whichever backend holds them.
 
-    A snapshot of the tables. Its methods raise `Unavailable` after it has ended, or if the disk fails.
+    Its methods raise `Unavailable` after it has ended, or if the disk fails.
     """
 
     @abstractmethod
@@ -71,7 +71,7 @@ class WritableView(View):
             self.delete(table, key)
 
 
-class DraftView(WritableView):
+class OverlayView(WritableView):
     """An in-memory overlay on the database's tables: it reads through to another view, and keeps its writes."""
 
     def __init__(self, stored: View) -> None:

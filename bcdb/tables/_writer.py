@@ -124,7 +124,7 @@ class Batch:
 
 
 class Committer(ABC):
-    """Runs the waiting changes of a store in transactions, and commits them."""
+    """The interface by which a database backend runs a batch of queued writes in a transaction, and commits it."""
 
     location: str  # the path or URL of the store, for messages
 

@@ -216,7 +216,7 @@ def remove_user(session: Session, user: User, *, sign_with: SignWith = "") -> No
 
 
 class SignedChange(TypedDict, total=False):
-    """The arguments of `users_edit` and `users_remove` with which a user signs the change."""
+    """The counter and signature that authorize a change or removal of a user, for `users_edit` and `users_remove`."""
 
     counter: int
     signature: str

@@ -69,7 +69,7 @@ class DemoOrder(NamedTuple):
 class DemoGrid:
     """The simulated grid behind the dashboard's demo, with made-up users, nodes and reservations.
 
-    The grid of ``demo.toml``, on a store in memory. At the start, its clock runs through the past month.
+    At the start, its clock runs through the past month.
 
     Arguments:
         address: where the dashboard is served.

@@ -103,7 +103,7 @@ class DemoUser(NamedTuple):
 
 
 class DemoNode:
-    """A node that runs workloads in a folder, or simulates them if it has none."""
+    """A node of the command-line demo. It runs real workloads if it is given a folder, and else simulates them."""
 
     def __init__(self, name: str, log_in: LogIn, folder: Path | None) -> None:
         self.name = name

@@ -19,7 +19,7 @@ OwnKey = Annotated[str, Option("--key", metavar="KEY", help=OWN_KEY)]
 
 
 def find_signer(session: Session, key: str, user: str | int = "") -> drafts.Customer:
-    """Return who signs, with her opened key: that of ``--key``, of the login, or the only local key of a user.
+    """Return the signer, with the opened key: that of ``--key``, of the login, or the only local key of a user.
 
     ``user`` is the id or the name of the signer, if the command knows it. Then it chooses among the local keys.
     """
@@ -59,7 +59,7 @@ def find_reservation_id(session: Session, key: str, name: str, user: str = "") -
 def refuse_missing_app(session: Session, tid: int, name: str, message: str) -> NotFound:
     """Return the error for a name that none of a customer's apps has. It says if a deleted one has left backups."""
     error = NotFound(message, next_step="reservation list")
-    with suppress(WorkloadManagerError):  # she has never had one, or the server does not tell
+    with suppress(WorkloadManagerError):  # the customer has never had one, or the server does not tell
         app = drafts.find_app(session.manager, tid, apps.AppName(name.lower()))
         if drafts.list_points(session.manager, app):
             command = session.command_line(f"restore {quote(app.status.name)}")
@@ -68,7 +68,7 @@ def refuse_missing_app(session: Session, tid: int, name: str, message: str) -> N
 
 
 def find_numeric_name(session: Session, key: str, text: str, user: str = "") -> int | None:
-    """Return the id of her app with a name such as ``7``, if she has one. This opens no key, as an id needs none."""
+    """Return the id of the customer's app with a name such as ``7``, if any. This opens no key, as an id needs none."""
     for tid in _list_possible_signers(session, key, user):
         from ...drafts.backups import _app_names  # slow to load
 

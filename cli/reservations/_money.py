@@ -29,7 +29,7 @@ STATES = {"credit": "on credit"}
 
 @dataclass(kw_only=True)
 class _DerivedPayment:
-    """A payment to show, computed from a price where the server's reply lists no payment for it."""
+    """A payment for the command line to print, computed from a reservation's price if the server lists none."""
 
     farm_id: int
     farmer_tid: int

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
@@ -58,7 +57,7 @@ def list_columns(session: Session, replies: Mapping[int, ReservationWithStatus])
         columns = _list_app_columns(replies, end)
         if all(apps.AppLabel.of(reply).is_app for reply in replies.values()):
             names = [name]
-            status = status._replace(text=lambda row: _shorten_summary(replies[row.id]))
+            status = status._replace(text=lambda row: replies[row.id].status.remarks)
     if any(summary_of(list_shown_payments(reply)) for reply in replies.values()):
         columns.append(money)
     return [*names, *columns, status]
@@ -99,15 +98,8 @@ def describe_app(reply: ReservationWithStatus) -> str:
         return as_sentence(printable(f"{label.with_name} {reply.status.summary}"))
     if not label.is_app:
         return describe_state(reply.reservation, reply)
-    remarks = _shorten_summary(reply)
+    remarks = reply.status.remarks
     return f"{label.title} {_describe_revision(reply.reservation, reply, '')}{remarks and f': {remarks}'}."
-
-
-def _shorten_summary(reply: ReservationWithStatus) -> str:
-    """Return the summary without the counts that its state tells, too. They include networks and volumes."""
-    obvious = re.compile(r"\d+ of \d+ \w+|\d+ stopped" if is_stopped(reply) else r"\d+ of \d+ \w+")
-    remarks = ", ".join(part for part in reply.status.summary.split(", ") if not obvious.fullmatch(part))
-    return re.sub(r"(^|, )is suspended, and deleted", r"\1is deleted", remarks)
 
 
 def describe_state(reservation: Reservation, reply: ReservationWithStatus | None) -> str:

@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from ...errors import printable
-from .._lazy import apps, client
+from .._lazy import apps
 from .._session import Session
 
 if TYPE_CHECKING:
@@ -73,7 +73,7 @@ def _draw_screen(console: Console, progress: apps.ProgressTracker) -> Renderable
     room = max(console.height - len(heading.wrap(console, console.width)) - 1, 2)
     if len(progress.lines) <= room:
         return Group(heading, _draw_lines(console, progress.lines))
-    ranked = sorted(progress.lines, key=lambda line: (not line.is_busy, not client.parse_pull(line.message)))
+    ranked = sorted(progress.lines, key=lambda line: (not line.is_busy, not line.pull))
     hidden = set(ranked[room - 1 :])
     shown = [line for line in progress.lines if line not in hidden]
     return Group(heading, _draw_lines(console, shown), Text(f"  and {len(hidden)} more", "dim"))
@@ -117,7 +117,7 @@ def _draw_state(console: Console, line: apps.ProgressLine) -> RenderableType:
     from rich.progress_bar import ProgressBar
     from rich.text import Text
 
-    pull = client.parse_pull(line.message)
+    pull = line.pull
     if pull is None:
         return Text(printable(line.text))
     if console.width < _WIDE:

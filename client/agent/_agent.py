@@ -30,7 +30,7 @@ _REVERIFY_INTERVAL = 60.0
 class NodeAgent:
     """The loop on a node that polls the server, deploys and deletes workloads, and reports the results.
 
-    The agent of one node. ``docs/reference/client.md`` says when it calls ``deploy``, ``delete`` and the others.
+    ``docs/reference/client.md`` says when it calls ``deploy``, ``delete`` and the others.
 
     They run in the thread that calls `run` or `run_once`, once for each workload, in the order in which workloads
     depend on each other. ``client`` can also be the handle of a workload manager in this process. The ``key`` signs the

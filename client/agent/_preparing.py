@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from ._content import asks_for_restore, is_backup, is_stopped, name_of, needs_upload, only_stops_or_starts
 from ._journal import Cancellation
-from ._types import Changes, InProgress, WorkloadPhase, error_message, one_line, revision_of
+from ._types import Changes, InProgress, WorkloadPhase, error_message, one_line, revision_of, split_facts
 from ._workload import TrackedWorkload
 
 
@@ -97,7 +97,8 @@ def _follow(
 
 def _cancel(tracked: TrackedWorkload, reason: str) -> None:
     tracked.hold = None
-    tracked.entry.cancellation = Cancellation(revision_of(tracked.latest["content"], "current"), reason)
+    revision = revision_of(tracked.latest["content"], "current")
+    tracked.entry.cancellation = Cancellation(revision, *split_facts(reason))
 
 
 def _label(tracked: TrackedWorkload) -> str:

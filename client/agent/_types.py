@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Any, Protocol, cast
+from typing import Any, Protocol, Self, cast
 
 from ...common.words import brief
 from ...rules import embedded_text, parse_gwid
@@ -29,6 +29,38 @@ Changes = Sequence[tuple[Workload | None, Workload]]
 """The new versions of a reservation's services, each after the version that has run, if any."""
 
 
+class NodeMessage(str):
+    """A node's message to the customer, with the ``facts`` that programs get as fields, so that none reads its words.
+
+    It stays whole as the argument of an exception.
+    """
+
+    facts: Mapping[str, object]
+
+    def __new__(cls, text: str, **facts: object) -> Self:
+        message = super().__new__(cls, text)
+        message.facts = facts
+        return message
+
+    def __str__(self) -> Self:
+        return self
+
+
+def facts_of(message: str) -> dict[str, object]:
+    """Return the facts of a `NodeMessage`. Any other text has none."""
+    return dict(message.facts) if isinstance(message, NodeMessage) else {}
+
+
+def split_facts(message: str) -> tuple[str, dict[str, Any]]:
+    """Return a message as an ordinary string, which can be stored or sent, and its facts."""
+    return str.__str__(message), facts_of(message)
+
+
+def reword(message: str, text: str) -> str:
+    """Return a text with the facts of a message."""
+    return NodeMessage(text, **message.facts) if isinstance(message, NodeMessage) else text
+
+
 class InProgress(Exception):
     """Raised by a node agent's callback whose work is not finished yet.
 
@@ -37,7 +69,7 @@ class InProgress(Exception):
 
 
 class AwaitsUpload(InProgress):
-    """Raised while the node lacks an image that only the customer has."""
+    """Raised by a node agent's callback while it waits for the customer to upload an image."""
 
 
 class Late(InProgress):
@@ -45,7 +77,7 @@ class Late(InProgress):
 
 
 class NotRunning(InProgress):
-    """Raised by a node agent's ``deploy`` callback while it restarts a workload that is known to be down."""
+    """Raised by a node agent's ``deploy`` callback for a restart that is not done, to report the workload as down."""
 
 
 class StartFailed(RuntimeError):
@@ -56,7 +88,7 @@ class StartFailed(RuntimeError):
 
 
 class WorkloadPhase(Enum):
-    """The in-memory state of a workload. The steps of a revision are in its `JournalEntry`, to survive the agent."""
+    """A workload's phase in the node agent, in memory only. An update's steps are journaled, to survive restarts."""
 
     NEW = auto()  # the first attempt of its version has no outcome yet
     RESTORING = auto()  # it ran before an agent restart, a revision or one of many exits; it has not failed yet
@@ -117,7 +149,7 @@ def workload_from(data: Mapping[str, Any]) -> Workload:
 
 
 def one_line(text: str, max_length: int = MAX_MESSAGE_LENGTH) -> str:
-    return brief(" ".join(text.split()), max_length)
+    return reword(text, brief(" ".join(text.split()), max_length))
 
 
 def error_message(error: Exception) -> str:

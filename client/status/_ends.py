@@ -9,8 +9,8 @@ from ...rules.reservation._state import ReservationState
 from ...rules.reservation._suspensions import is_wholly_suspended, list_expired_farmers
 
 
-class EndKind(Enum):
-    """The stage of an app's expiry: still ahead, only its gateway, partly or fully expired, or suspended."""
+class ExpiryStage(Enum):
+    """How far an app has expired: not yet, only its HTTPS gateway, in part, in full, or up to its suspension."""
 
     AHEAD = auto()  # nothing has expired
     GATEWAY = auto()  # only its gateway ends next, or has expired; no data is at stake
@@ -19,26 +19,26 @@ class EndKind(Enum):
     SUSPENDED = auto()  # all of it, so that no extension starts it again
 
 
-class AppEnd(NamedTuple):
+class AppExpiry(NamedTuple):
     """The Unix times of an app's expiry: until when it is paid, when it stops, and when its data is deleted."""
 
-    kind: EndKind
+    kind: ExpiryStage
     paid_until: int
     stops: int  # later than that while an answer is awaited, and earlier if its node retires
-    deleted: int  # when its first data goes; for `EndKind.GATEWAY`, when that does
+    deleted: int  # when its first data goes; for `ExpiryStage.GATEWAY`, when that does
     expired: list[int]  # the farmers whose part an extension would start again
 
 
-def decide_end(case: ReservationState) -> AppEnd:
+def decide_end(case: ReservationState) -> AppExpiry:
     """Return how and when a deployed app ends, unless it is extended or resumed."""
     expired = list_expired_farmers(case)
     if is_wholly_suspended(case):
-        kind = EndKind.SUSPENDED
+        kind = ExpiryStage.SUSPENDED
     elif ends_gateway_first(case):
-        kind = EndKind.GATEWAY
+        kind = ExpiryStage.GATEWAY
     elif expired:
-        kind = EndKind.EXPIRED if case.has_expired else EndKind.PART_EXPIRED
+        kind = ExpiryStage.EXPIRED if case.has_expired else ExpiryStage.PART_EXPIRED
     else:
-        kind = EndKind.AHEAD
-    deleted = next_deadline(case) if kind is EndKind.GATEWAY else compute_data_deadline(case)
-    return AppEnd(kind, case.ends, next_stop(case), deleted, expired)
+        kind = ExpiryStage.AHEAD
+    deleted = next_deadline(case) if kind is ExpiryStage.GATEWAY else compute_data_deadline(case)
+    return AppExpiry(kind, case.ends, next_stop(case), deleted, expired)

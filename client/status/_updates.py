@@ -23,7 +23,7 @@ _MAX_PATH_LENGTH = 200
 
 
 class PreUpdateSnapshot(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The backup snapshot taken before a service's update, as the field ``backup`` of its result names it."""
+    """The last backup snapshot before a service's update, as a node reports it in the result's field ``backup``."""
 
     snapshot_id: Annotated[str, msgspec.Meta(pattern=r"\A[0-9a-f]{64}\Z")]
     time: Annotated[int, msgspec.Meta(gt=0, lt=2**32)]

@@ -29,14 +29,14 @@ updated = (T)   # when its entry changed, in Unix time"""
 
 
 class Relay(Caller, frozen=True):
-    """A server that forwards a user's request, without a signature that the call can verify.
+    """The caller of an API call when a server forwards a user's request without a signature that can be verified.
 
     It has the rights of its role, but its input gets the strict checks for users.
     """
 
 
 class EntryCall(CallActor):
-    """The base of the calls. They do not exist if the host has its own phonebook or directory."""
+    """The base of the actors for calls about users, farms and nodes; absent if the host has its own register."""
 
     _access = Access.session
     _service = "directory"

@@ -20,7 +20,7 @@ from ...engine.balances._book import (
 from ...engine.balances._references import reference_of_customer
 from ...engine.transactions._accepting import spend_deposit
 from ...engine.transactions._changes import ChangeCause
-from ...engine.transactions._reading import Page, reading
+from ...engine.transactions._reading import PageBudget, reading
 from ...errors import Conflict, InputError, NotFound, PermissionDenied
 from ...rules.money._deposits import Deposit, deposit_bytes, read_deposit, scale_amount
 from ...rules.money._draws import BalanceKey, find_draw_time, list_draws
@@ -35,7 +35,7 @@ _BALANCE_BYTES = 400
 
 
 class _BalanceCall(EntryCall):
-    """The base of the actors whose calls show prepaid balances."""
+    """The base of the actors whose API calls show the prepaid balances that customers have with farmers."""
 
     def _may_read(self, key: BalanceKey) -> bool:
         if self._caller.role is Role.user:
@@ -44,14 +44,14 @@ class _BalanceCall(EntryCall):
 
 
 class SignDeposit(_BalanceCall):
-    """Count money that a farmer has received from a customer, or has returned to her.
+    """Book money that a farmer has received from a customer, or has paid back, to the customer's prepaid balance.
 
     Each ``source`` of a farmer counts once, so anybody can submit a receipt again. In the same transaction, it pays
     what has waited, or runs on credit. Only the two parties and the operator get ``balance`` and ``started``.
 
     Errors: ``input`` for an invalid text, or money received in a currency of neither the farm nor a balance there;
     ``not_found`` if there is no such farmer, customer or farm; ``permission`` if the farmer has not signed it, or the
-    farm is not his; ``conflict`` if the source is known with other content, the customer has another reference, or
+    farm is another's; ``conflict`` if the source is known with other content, the customer has another reference, or
     money is returned from a balance that does not exist, and beyond ``maximum_daily_deposits``.
 
     ```in
@@ -143,7 +143,7 @@ def _is_new(reader: Reader, deposit: Deposit) -> bool:
 
 
 class BalancesList(_BalanceCall):
-    """Return prepaid balances, and how long they last. A user gets those of which she is customer or farmer.
+    """Return prepaid balances, and how long they last. Users get those of which they are the customer or farmer.
 
     A server can return fewer than ``limit``, and then adds ``more``. For the next page, set ``cursor`` to the last
     ``balance_id``.
@@ -179,7 +179,7 @@ class BalancesList(_BalanceCall):
                 if farmer_tid in (0, balance.key.farmer_tid) and customer_tid in (0, balance.key.customer_tid)
             )
             visible = (balance for balance in wanted if self._may_read(balance.key))
-            page = Page.of(self._request, limit, _MAX_PAGE_SIZE)
+            page = PageBudget.of(self._request, limit, _MAX_PAGE_SIZE)
             found = []
             for balance in page.filled_from(visible):
                 found.append(balance)

@@ -7,7 +7,7 @@ from functools import cache
 
 import msgspec
 
-from ...engine import Page, check_numbers
+from ...engine import PageBudget, check_numbers
 from ...engine.balances._book import DEPOSIT_MONTHS, BookedDeposit, iter_balances, list_receipts
 from ...engine.indexes._ledger import ALL_TIME, FarmLedger
 from ...engine.transactions._reading import reading_ledger
@@ -55,7 +55,7 @@ class FarmsEarnings(EntryCall):
         period = range(since, until or ALL_TIME.stop)
         with reading_ledger(self._context, farm_id, self._caller.tid) as ledger:
             months = list(_format_months(ledger, period))
-            payments = self._fill_page(ledger, period, cursor, Page.of(self._request, limit))
+            payments = self._fill_page(ledger, period, cursor, PageBudget.of(self._request, limit))
             receipts = [] if cursor else _list_deposits(ledger, period)
             held = _sum_held(ledger)
         deposits = list(map(self._format_deposit, receipts))
@@ -75,7 +75,7 @@ class FarmsEarnings(EntryCall):
             "amount" if receipt.amount > 0 else "returned": f"{abs(receipt.amount):f}",
         }
 
-    def _fill_page(self, ledger: FarmLedger, period: range, cursor: int, page: Page) -> list[object]:
+    def _fill_page(self, ledger: FarmLedger, period: range, cursor: int, page: PageBudget) -> list[object]:
         """Return the payments of as many reservations as fit on a page."""
         context = self._context
         now = context.deadline_time()

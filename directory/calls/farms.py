@@ -7,7 +7,7 @@ from typing import Any, cast
 
 from ...bcdb import Transaction
 from ...common.words import DAY
-from ...engine import Page, check_numbers
+from ...engine import PageBudget, check_numbers
 from ...engine.runtime._admission import is_outsider
 from ...errors import Conflict, InputError, Problem
 from ...models.documents import FarmEntry, Location, Price
@@ -18,7 +18,7 @@ from .._checks import name_problems, refuse, text_problems, value_problems
 from .._currencies import MODEL_CURRENCIES, digits_of
 from .._entries import check_farm_name, without_unset_values
 from .._finding import is_located
-from .._terms import NO_RULE, TERMS, OtherPrice, bank_account_of, change_terms
+from .._terms import NO_RULE, TERMS, OtherCurrencyPrice, bank_account_of, change_terms
 from ._base import EntryCall, first_few
 
 
@@ -93,7 +93,7 @@ class FarmsList(EntryCall):
 
     def farms_list(self, *, city: str = "", country: str = "", cursor: int = 0, limit: int = 0) -> object:
         check_numbers(cursor=cursor, limit=limit)
-        page = Page.of(self._request, limit)
+        page = PageBudget.of(self._request, limit)
         farms = self._directory.farms.list(
             page, after=max(cursor - 1, 0), fits=lambda farm: is_located(farm.location, city, country)
         )
@@ -212,15 +212,15 @@ class FarmsEdit(EntryCall):
 
         return self._write(change)
 
-    def _in_currency(self, prices: list[Price], currency: str) -> tuple[list[Price], OtherPrice | None]:
-        """Return one price in a currency: for the entry if its model has that currency, else as an `OtherPrice`."""
+    def _in_currency(self, prices: list[Price], currency: str) -> tuple[list[Price], OtherCurrencyPrice | None]:
+        """Return one price in a currency: for the entry if its model has that currency, else to keep beside it."""
         digits = digits_of(currency, "currency")
         if len(prices) != 1:
             raise InputError(f"needs exactly one price in resource_prices, not {len(prices)}", path="currency")
         (price,) = prices
         if currency in MODEL_CURRENCIES:
             return [cast("Price", schema_of(price).convert({**to_dict(price), "currency": currency}))], None
-        return [], OtherPrice(currency, digits, price.cru, price.mru, price.hru, price.sru)
+        return [], OtherCurrencyPrice(currency, digits, price.cru, price.mru, price.hru, price.sru)
 
 
 class FarmsRemove(EntryCall):

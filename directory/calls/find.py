@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from ...engine import Page, check_numbers
+from ...engine import PageBudget, check_numbers
 from ...engine.runtime._admission import is_outsider
 from ...errors import InputError
 from ...models.documents import NodeEntry
@@ -17,7 +17,7 @@ _NODE_BYTES = 300  # the approximate size of a node in the reply, in bytes
 
 
 class NodesGet(EntryCall):
-    """Return a node with its proofs.
+    """Return a node with its proofs, which are its own descriptions of its hardware.
 
     Nodes read their own entry every few seconds, to see whether their public interface has a higher version.
 
@@ -37,7 +37,7 @@ class NodesGet(EntryCall):
 
 
 class NodesList(EntryCall):
-    """Return the nodes of a farm, a city or a country, sorted by id, without their proofs.
+    """Return the nodes of a farm, a city or a country, sorted by id, without their hardware descriptions (proofs).
 
     For the next page, set ``cursor`` to the last ``node_id``, until a page is empty.
 
@@ -64,7 +64,7 @@ class NodesList(EntryCall):
             message = f"must be the last node id of the previous page, at most {MAX_NODE_ID_LENGTH} bytes"
             raise InputError(message, path="cursor")
         nodes = self._directory.nodes.list(
-            Page.of(self._request, limit),
+            PageBudget.of(self._request, limit),
             where=("farm_id", farm_id) if farm_id else None,
             after=cursor or None,
             fits=lambda node: is_located(node.location, city, country),
@@ -166,7 +166,7 @@ class NodesFind(EntryCall):
             per_farm=per_farm,
         )
         snapshot = NodeSnapshot(self._context, self._directory, farm_id, node_id)
-        page = Page.of(self._request, limit)
+        page = PageBudget.of(self._request, limit)
         chosen = []
         for node in page.filled_from(iter(find_nodes(snapshot, query))):
             chosen.append(node)

@@ -31,7 +31,7 @@ public_key = (S)   # her own key; empty until she has one"""
 
 
 class _Invitation(msgspec.Struct, frozen=True):
-    """A stored invitation of a user."""
+    """The stored record of an invitation to join the grid: its expiry, and the invited user's placeholder key."""
 
     until: int
     placeholder: str
@@ -84,9 +84,9 @@ class _InvitationCall(EntryCall):
 
 
 class UsersInvite(_InvitationCall):
-    """Add a user who chooses her key later, with `users_accept_invitation`.
+    """Invite a user: add an entry whose key the user chooses later, with `users_accept_invitation`.
 
-    The invitation works once, for a day. Inviting her again replaces it. If she has her own key, nothing changes.
+    The invitation works once, for a day. A new one replaces it. If the user already has a key, nothing changes.
 
     Errors: ``input`` with all invalid fields at once; ``conflict`` if the name looks like another one, or the key
     invites another user; ``permission`` for everyone except the operator.
@@ -119,7 +119,7 @@ class UsersInvite(_InvitationCall):
 
 
 class UsersGetInvitation(_InvitationCall):
-    """Return whom an invitation is for, and whether she has accepted it. This needs no login.
+    """Return which user an invitation is for, and whether that user has accepted it. This needs no login.
 
     Errors: ``input`` for a malformed key; ``permission`` for an invitation that is unknown or expired.
 
@@ -137,10 +137,10 @@ class UsersGetInvitation(_InvitationCall):
 
 
 class UsersAcceptInvitation(_InvitationCall):
-    """Give an invited user her own key. Repeating this with the same key succeeds and changes nothing.
+    """Accept an invitation by setting the user's own key. Repeating this with the same key succeeds without effect.
 
     Errors: ``input`` for a malformed key, or that of the invitation; ``permission`` for an invitation that is unknown
-    or expired, or a signature that does not verify; ``conflict`` if she has another key already.
+    or expired, or a signature that does not verify; ``conflict`` if the user has another key already.
 
     ```in
     invitation = (S)   # hex of the public half of its key

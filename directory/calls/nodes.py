@@ -230,7 +230,7 @@ class NodesAddProof(_NodeCall):
 
 
 class NodesOffer(_NodeCall):
-    """Set which reservations a node takes. Nodes make this call at their start and after each change.
+    """Set the kinds of workloads and images that a node takes. Nodes call this at their start and after each change.
 
     Other reservations for the node are refused. A node that never made an offer takes all that have no options.
 

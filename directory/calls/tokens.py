@@ -108,7 +108,7 @@ class FarmsToken(EntryCall):
 
 
 class FarmsJoined(EntryCall):
-    """Return which node has joined a farm with a token of `farms_token`.
+    """Return which node has joined a farm with a given join token, which `farms_token` has made.
 
     Errors: ``not_found`` if there is no such farm or token, also a day after the token expired; ``permission`` for
     everyone except the operator and the farmer.

@@ -6,7 +6,7 @@ from json import loads
 
 from ...bcdb import Change, Transaction
 from ...common.words import count
-from ...engine import Access, Caller, Page, Role, check_numbers, expire_due
+from ...engine import Access, Caller, PageBudget, Role, check_numbers, expire_due
 from ...engine.balances._book import iter_balances
 from ...errors import Conflict, InputError, PermissionDenied
 from ...models.documents import FarmEntry, UserEntry
@@ -142,7 +142,7 @@ class UsersList(_UserCall):
         check_numbers(cursor=cursor, limit=limit)
         if email and self._caller.role not in _SEE_ADDRESSES:
             raise PermissionDenied("only the operator can search by email address", path="email")
-        page = Page.of(self._request, limit, _MAX_PAGE_SIZE)
+        page = PageBudget.of(self._request, limit, _MAX_PAGE_SIZE)
         users = self._phonebook.fill_page(page, name=name, email=email, cursor=cursor)
         return self._output.type(users=[self._shown(user) for user in users])
 

@@ -30,7 +30,7 @@ class PendingRepositoryLogin(NamedTuple):
 
 @dataclass(frozen=True)
 class BackupChoice:
-    """The backups that a customer asks for, with the logins that the customer's computer adds."""
+    """The backup settings that a customer asks for, with the local variables and certificate to reach the target."""
 
     settings: BackupSettings = field(default_factory=BackupSettings)
     variables: Mapping[str, str] = field(default_factory=dict, repr=False)  # they can have a login

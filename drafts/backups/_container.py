@@ -10,7 +10,7 @@ import msgspec
 from ...errors import InputError
 from ...models.documents import Data
 from ...models.manager import Manager
-from ...rules import SOURCE_PREFIX, VOLUMES_FOLDER, File, WorkloadOptions, workloads_of
+from ...rules import SOURCE_PREFIX, VOLUMES_FOLDER, EmbeddedFile, WorkloadOptions, workloads_of
 from ...rules.reservation._backups import DEFAULT_KEEP_DAYS
 from ...schema import NOT_SET
 from ...signing import Key
@@ -42,7 +42,7 @@ Seal = Callable[[str], str]
 class BackupConfig:
     """The resolved settings for an app's backup container: restic repository, interval, retention and limits.
 
-    How an app is backed up. What is None, 0 or empty stays as it is, or gets its default.
+    What is None, 0 or empty stays as it is, or gets its default.
     """
 
     repository: Repository | None = None
@@ -124,7 +124,7 @@ def read_repository(container: ContainerEntry | None, copies: Kept, keys: Sequen
             if text is None:
                 return None
             variables[name] = text
-    certificate = options.files.get(_locate_certificate(""), File(b""))
+    certificate = options.files.get(_locate_certificate(""), EmbeddedFile(b""))
     return Repository(options.backup.to, variables, certificate.content)
 
 

@@ -27,7 +27,7 @@ _OLD_KEY = "if you have replaced your key since, add --old-key KEY"
 class OriginalApp:
     """The signed definition of the app that a backup snapshot or a copy comes from, with the customer's keys.
 
-    An app as its customer signed it. Her signature is verified: a forged text could send her secrets anywhere.
+    The signature is verified: a forged text could send her secrets anywhere.
     """
 
     version: Version

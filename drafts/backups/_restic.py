@@ -23,13 +23,13 @@ _READ_TIMEOUT = 60  # seconds; by itself, restic tries for a quarter of an hour
 
 
 class _Summary(msgspec.Struct):
-    """The sizes of a snapshot, as restic prints them."""
+    """The sizes of a backup snapshot, parsed from the JSON output of restic."""
 
     total_bytes_processed: int = 0
 
 
 class _Listed(msgspec.Struct):
-    """A snapshot, as restic lists it."""
+    """A backup snapshot, parsed from the JSON list of snapshots that restic prints."""
 
     id: str
     time: datetime
@@ -43,13 +43,13 @@ class _Listed(msgspec.Struct):
 
 
 class _Lock(msgspec.Struct):
-    """A lock of a repository, as restic prints it."""
+    """A lock on a backup repository, parsed from ``restic cat lock`` to learn which host holds it."""
 
     hostname: str = ""
 
 
 class _Failure(msgspec.Struct):
-    """An error, as restic prints it with ``--json``."""
+    """An error of the backup program restic, parsed from its output with ``--json``."""
 
     message: str
 

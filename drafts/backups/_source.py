@@ -29,7 +29,7 @@ _OPTIONAL_TIMEOUT = 20  # seconds for a repository, if the restore can go on wit
 class RestoreSource:
     """The backup snapshot that a restore reads from, with its restic repository and the app's signed JSON.
 
-    A chosen snapshot. Its repository and its signed text are looked up at their first use.
+    Its repository and its signed text are looked up at their first use.
     """
 
     manager: Manager

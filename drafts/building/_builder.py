@@ -44,7 +44,7 @@ Report = Callable[[str], None]
 
 
 class BuildJob(NamedTuple):
-    """An image to build, and to push or to upload."""
+    """The job to build one Compose service's container image, and to push it to a registry or upload it to a node."""
 
     service: Service
     context: BuildContext

@@ -15,7 +15,7 @@ from ...rules.hosting._build_record import BuildRecord
 from ...rules.hosting._uploads import (
     UPLOAD_FEATURE,
     UPLOADED,
-    CodeReport,
+    UploadReport,
     find_code_report,
     is_uploaded,
     read_image_digest,
@@ -58,7 +58,7 @@ def find_host(manager: Manager, present: RevisionBase) -> BuildTarget:
     records = {name: BuildRecord.read(container.digests) for name, container in services.items()}
     node_ids = [container.fields["node_id"] for container in containers]
     node_ids += [workload.node_id for workload in present.reply.status.workloads]
-    report = find_code_report(present.reply.reservation.results) or CodeReport()
+    report = find_code_report(present.reply.reservation.results) or UploadReport()
     node = find_node(manager, node_ids[0])
     return BuildTarget(node, images, present.is_own, records, present.next, report.images)
 

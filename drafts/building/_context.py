@@ -44,7 +44,7 @@ class BuildSnapshot(NamedTuple):
 
 
 class BuildContext:
-    """The folder of a build, with its Dockerfile. ``project`` is the folder of the Compose file.
+    """The context folder and Dockerfile of a container image's build. ``project`` is the Compose file's folder.
 
     ``secret_files`` are as in `Project`.
 

@@ -21,7 +21,7 @@ _LARGE = 2**20  # bytes; a smaller layer is exported too quickly to be worth rem
 
 
 class ExportedLayers:
-    """The `Layers` of an image in a temporary OCI folder, which is removed when nothing refers to them any more.
+    """The layers of a podman image, exported for upload to a temporary OCI folder that is removed with this object.
 
     Args:
         inspected: what ``podman image inspect`` says of the image.

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ...common.words import brief
 from ...errors import Conflict, InputError, printable
-from ...rules import File
+from ...rules import EmbeddedFile
 from ...rules.reservation._files import (
     BLOCK_SIZE,
     LENGTH_BYTES,
@@ -46,7 +46,7 @@ class PackedFolder:
     def measure(self, path: str) -> int:
         """Return the bytes of a file; 0 for one that only the node has."""
         file = self.upload.files[path]
-        return file.size if isinstance(file, LocalFile) else len(file.content) if isinstance(file, File) else 0
+        return file.size if isinstance(file, LocalFile) else len(file.content) if isinstance(file, EmbeddedFile) else 0
 
     def list_changed(self) -> list[str]:
         """Return the paths of the files that the volume has not got in this version."""
@@ -62,7 +62,7 @@ class PackedFolder:
     def _read(self, path: str) -> Iterator[bytes]:
         file = self.upload.files[path]
         yield self.measure(path).to_bytes(LENGTH_BYTES)
-        if isinstance(file, File):
+        if isinstance(file, EmbeddedFile):
             yield file.content
         elif isinstance(file, LocalFile):
             remaining = file.size
@@ -105,7 +105,7 @@ def _list_versions(
     is_named = target in service.single_files
     for path, file in sorted(service.uploads[target].files.items()):
         if not isinstance(file, LocalFile):
-            yield path, describe_file(file) if isinstance(file, File) else file
+            yield path, describe_file(file) if isinstance(file, EmbeddedFile) else file
         elif digest := digests.compute(file, may_be_key=is_named):
             yield path, FileVersion(digest, file.mode)
         else:

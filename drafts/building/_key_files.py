@@ -17,7 +17,7 @@ _KEY = re.compile(rb'^PrivateKey *= *[A-Za-z0-9+/]{43}=|"format": *"workloadmana
 
 
 class KeyDetector:
-    """Finds the customer's key files among those of a project, so that none is sent. It reads their content.
+    """Recognises private key files by their content, to keep them out of a project's image builds and uploads.
 
     A seed from ``key export --plain`` looks like any checksum or secret of an app. So it counts only if it belongs to a
     user or a node of the ``manager``, who learns nothing of the files.

@@ -27,7 +27,7 @@ _DAMAGE = (OSError, EOFError, ValueError, LookupError, TypeError, tarfile.TarErr
 
 
 class Layers(Protocol):
-    """The configuration and the uncompressed layers of an image on this computer."""
+    """The interface for reading a local container image's configuration and uncompressed layers, to upload them."""
 
     config: bytes
     sizes: dict[str, int]  # the bytes of each layer, by its digest

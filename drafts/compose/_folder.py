@@ -13,7 +13,7 @@ from typing import BinaryIO, Literal, NamedTuple
 
 from ...common.words import brief
 from ...errors import InputError, Message
-from ...rules import File
+from ...rules import EmbeddedFile
 from ...rules.hosting._data_layout import RECORD_FOLDER
 from ...rules.reservation._files import MAX_PROJECT_FILES
 
@@ -56,7 +56,7 @@ class FolderListing(NamedTuple):
 
 
 class Folder(ABC):
-    """Read access to the files of a project. Names are normalized and relative, as ``conf/app.ini`` or ``.``.
+    """Read access to a Compose project's files. Names are normalized and relative, as ``conf/app.ini`` or ``.``.
 
     All methods raise `InputError` for a path that is unreadable, or leads outside the folder.
 
@@ -96,10 +96,10 @@ class Folder(ABC):
     def _scan(self, name: str) -> Iterator[tuple[str, LocalFile | InputError | None]]:
         """Yield the names in a folder, each with its file, with why it cannot be sent, or with None for a folder."""
 
-    def read(self, name: str, max_bytes: int) -> File:
+    def read(self, name: str, max_bytes: int) -> EmbeddedFile:
         """Read at most ``max_bytes + 1`` bytes of a file, so that the caller can tell if it is too large."""
         with self.open(name) as stream:
-            return File(stream.read(max_bytes + 1), self.describe(name).mode)
+            return EmbeddedFile(stream.read(max_bytes + 1), self.describe(name).mode)
 
     def list_entries(self, name: str) -> list[str]:
         """Return the names in a folder, with their paths."""
@@ -203,7 +203,7 @@ def compose_file_in(path: Path) -> Path | None:
 
 
 class _DiskFolder(Folder):
-    """The folder of a project on this computer."""
+    """Read access to the files of a Compose project in a folder on this computer's disk."""
 
     def __init__(self, path: Path) -> None:
         self._root = path.resolve()

@@ -37,7 +37,7 @@ _ESCAPES = {
 
 @dataclass
 class InterpolatedValue:
-    """An interpolated string, with the variables that it used."""
+    """A string of a Compose file after ``${NAME}`` is substituted, with the variables that were set and unset."""
 
     text: str = ""
     written: str = ""  # before interpolation

@@ -46,7 +46,7 @@ def read_switch(text: str) -> bool | None:
 class ComposeReader:
     """Reads typed values from one Compose file, interpolates their variables, and collects errors and notes.
 
-    The state while one Compose file is read. Values are interpolated on demand, so unused variables are not needed.
+    Values are interpolated on demand, so unused variables are not needed.
 
     Attributes:
         project: what was read so far.

@@ -22,7 +22,7 @@ EnvFiles = Sequence[tuple[str, str]]
 class ComposeFiles(NamedTuple):
     """The paths of a project's Compose files, found by ``COMPOSE_FILE`` or by their usual names.
 
-    The files of a project. The folder of the first is the project's, and the others are merged into it.
+    The folder of the first is the project's, and the others are merged into it.
     """
 
     paths: Sequence[Path]

@@ -27,7 +27,7 @@ type Content = "str | list[SourceValue] | dict[str, SourceValue] | None"
 
 @dataclass(frozen=True, slots=True)
 class SourceValue:
-    """A value of a Compose file or of a flag, with its path and line, before interpolation."""
+    """A raw value from a Compose file or a flag, before interpolation, with its key path and line for errors."""
 
     content: Content
     path: str = ""

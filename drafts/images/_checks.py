@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class RegistryLogins:
-    """The customer's logins at registries."""
+    """The customer's logins for pulling private container images: those given explicitly, and those stored locally."""
 
     given: Mapping[str, RegistryLogin] = field(default_factory=dict)  # by registry, those that are always sent
     stored: Callable[[str], RegistryLogin | None] = lambda _image: None

@@ -33,7 +33,7 @@ class ImageQuery(NamedTuple):
 class RegistryResponse(NamedTuple):
     """The result of looking up an image at its registry: found, missing or denied, with platforms and ports.
 
-    A registry's answer. Most registries also say ``denied`` for a repository that does not exist.
+    Most registries also say ``denied`` for a repository that does not exist.
     """
 
     outcome: Literal["found", "missing", "denied"]

@@ -15,7 +15,7 @@ _PERIODS = {"hourly": HOUR, "hour": HOUR, "daily": DAY, "day": DAY, "weekly": 7 
 class BackupSettings:
     """The backup settings of an app, as the customer gave them in flags or in ``x-workloadmanager``.
 
-    What a customer has written. A setting that is 0 or empty stays as it is, or gets its default.
+    A setting that is 0 or empty stays as it is, or gets its default.
     """
 
     to: str = field(default="", repr=False)  # the name of a store, a URL that can have a login, or none

@@ -14,7 +14,7 @@ from ..revisions._data_plan import list_known_folders
 class KnownImage(NamedTuple):
     """Built-in facts about a common container image: its data folder, its port and its password variables.
 
-    What is known of an image. All fields are empty for an unknown one.
+    All fields are empty for an unknown one.
     """
 
     folder: str = ""  # where it keeps its data

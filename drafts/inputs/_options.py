@@ -15,11 +15,11 @@ from typing import Any
 from ...common.amounts import bytes_in, seconds_in, truth_in
 from ...common.words import brief
 from ...errors import InputError, Problem
-from ...rules import MAX_FILES_BYTES, File, Healthcheck, RegistryLogin
+from ...rules import MAX_FILES_BYTES, EmbeddedFile, Healthcheck, RegistryLogin
 from ...schema import near_miss
 from ._variables import interpolate, split_command, variables_in
 
-type ReadFile = Callable[[str], File]
+type ReadFile = Callable[[str], EmbeddedFile]
 """Returns a local file by its name in the order file, or raises `InputError`."""
 
 CONDITIONS = ("service_started", "service_healthy", "service_completed_successfully")
@@ -34,7 +34,7 @@ def folded(name: str) -> str:
     return name.strip().lower().replace("-", "_").replace(" ", "_")
 
 
-def no_files(_name: str) -> File:
+def no_files(_name: str) -> EmbeddedFile:
     """Refuse to read local files, for input that has no folder."""
     raise InputError("local files cannot be read here; write the text itself, as {content: …}")
 
@@ -42,7 +42,7 @@ def no_files(_name: str) -> File:
 def files_in(folder: Path) -> ReadFile:
     """Return a reader that is confined to a folder, so that a downloaded file cannot send other files to a farmer."""
 
-    def read(name: str) -> File:
+    def read(name: str) -> EmbeddedFile:
         try:
             path = (folder / name).resolve()
             if name.startswith("~") or not path.is_relative_to(folder.resolve()):
@@ -57,7 +57,7 @@ def files_in(folder: Path) -> ReadFile:
             raise InputError(f"{brief(name)} cannot be read: {reason}") from error
         if len(content) > MAX_FILES_BYTES:
             raise InputError(f"{brief(name)} is larger than {MAX_FILES_BYTES // 1024} KiB; put it into the image")
-        return File(content, 0o755 if mode & stat.S_IXUSR else 0o644)
+        return EmbeddedFile(content, 0o755 if mode & stat.S_IXUSR else 0o644)
 
     return read
 
@@ -178,7 +178,7 @@ class _Reader:
                 if isinstance(source, Mapping):
                     table = self._table(source, ("content", "mode"), f"{path}.{target}")
                     content = _string(table.get("content")).encode(errors="replace")
-                    files[target] = File(content, _mode(table.get("mode", 0o644)))
+                    files[target] = EmbeddedFile(content, _mode(table.get("mode", 0o644)))
                 else:
                     files[target] = self._read_file(_string(source))
                     self.options.files.append(source)

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from ...errors import InputError, Problem
-from ...rules import SEALABLE, File, WorkloadOptions, read_options, unseal_options
+from ...rules import SEALABLE, EmbeddedFile, WorkloadOptions, read_options, unseal_options
 from ._defaults import DATA, KINDS, SECRET_FIELDS
 from ._options import ReadFile, WrittenOptions, read_written_options
 from ._order_file import OrderFile
@@ -102,7 +102,7 @@ class _Reader:
     ) -> tuple[WrittenOptions, list[LocalInput]]:
         missing = set[str]()
 
-        def read_file(name: str) -> File:
+        def read_file(name: str) -> EmbeddedFile:
             try:
                 return self.read_file(name)
             except InputError as error:

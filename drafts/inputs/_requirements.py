@@ -44,7 +44,7 @@ class ContainerRequirements:
 
 @dataclass(kw_only=True)
 class Requirements:
-    """The workloads that a customer asks for, and constraints on their nodes. Storage is in GiB."""
+    """The workloads that a customer orders without a file, and constraints on an order's nodes. Storage is in GiB."""
 
     containers: Sequence[ContainerRequirements] = ()
     disks: Sequence[int] = ()  # volumes that no container mounts

@@ -30,7 +30,7 @@ _FIELDS = ("name", "port", "gateway")
 
 @dataclass(frozen=True)
 class Publication:
-    """A requested public name for a container's port. The name is normalised; an invalid one raises `InputError`."""
+    """A request to publish a container's port under a host name, which is normalised or raises `InputError`."""
 
     name: str = ""  # a label below the gateway's domain, or a whole host name; empty for that of the reservation
     port: int = 0  # 0 for the only one that the container has

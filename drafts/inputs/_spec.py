@@ -26,7 +26,7 @@ LEAST_SIZE = "least_size"
 
 
 class LocalInput(NamedTuple):
-    """A part of a container that depends on a variable or a file, which another computer may lack."""
+    """A record that a value of an ordered container comes from a variable or file that another computer may lack."""
 
     label: str  # as in the option ``secrets``; or ``image``, or ``env_file``
     written: str  # the string before interpolation, which is the same on every computer
@@ -75,7 +75,7 @@ class WorkloadSpec:
 
 @dataclass(frozen=True, kw_only=True)
 class Spec:
-    """An order as its customer wrote it: nothing is placed, checked with a server, or sealed yet.
+    """The parsed order of a customer, before nodes are chosen, the server checks it, or its secrets are encrypted.
 
     Attributes:
         workloads: in the order in which they get their ids.

@@ -56,7 +56,7 @@ class _ExtraFields(HeadingFields, total=False):
 class SignedFields(DataFields, _ExtraFields):
     """The dictionary type for the signed JSON of a reservation or a revision.
 
-    The content of a signed text. It leaves out the lists beside the model that are empty.
+    It leaves out the lists beside the model that are empty.
     """
 
     options: NotRequired[list[ListedOptions]]

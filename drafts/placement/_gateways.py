@@ -31,9 +31,9 @@ class GatewayRank(NamedTuple):
 
 
 class Gateways:
-    """Chooses the gateway nodes of a network: those that serve its public names, and the hub for NAT.
+    """Chooses a network's gateway nodes: those that serve its public host names, and the relay for nodes behind NAT.
 
-    The gateways for a network over some nodes. ``requested`` is as `Requirements.gateway`.
+    ``requested`` is as `Requirements.gateway`.
 
     If the network exists and cannot get another node, ``fixed`` describes it and the workaround, for messages.
 

@@ -164,7 +164,7 @@ class Version:
 
 @dataclass(frozen=True)
 class RevisionBase:
-    """The state of a reservation that its next revision depends on."""
+    """The state of a reservation on which its next revision is built: current and pending revision, and ids in use."""
 
     reply: ReservationWithStatus  # of `reservation_get`, with the status and the current data
     current: Version  # the current revision

@@ -71,7 +71,7 @@ class DataChange(NamedTuple):
 
 
 class RevisionComparison(NamedTuple):
-    """A reservation with its results, and its workloads before and after a revision."""
+    """A reservation's workloads before and after a revision, with node results, to find the data that is affected."""
 
     reservation: Reservation
     before: Sequence[WorkloadRef]
@@ -124,7 +124,7 @@ class RevisionComparison(NamedTuple):
 
 
 class _ContainerChange(NamedTuple):
-    """A container before and after a revision."""
+    """A container before and after a revision, with its node's report, to find out what happens to its data."""
 
     name: str
     old: WorkloadRef

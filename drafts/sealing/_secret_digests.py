@@ -79,7 +79,7 @@ def is_comparable_on_server(entry: Entry) -> bool:
 
 
 class CiphertextReuser:
-    """Adds digests to a newly sealed container, and restores the earlier ciphertext of each unchanged value.
+    """Keeps the old ciphertext of a container's unchanged secrets in a revision, and adds digests to recognise them.
 
     ``earlier`` has the container's versions in the reservation, the latest first. ``digest_key`` is as in `Sources`.
 

@@ -72,7 +72,7 @@ def find_acceptance(
 
 
 def _sum_other_credit(context: Context, reader: Reader, case: ReservationState, farmer: int, currency: str) -> Decimal:
-    """Return what a customer owes a farmer for her other reservations, also for those that have ended."""
+    """Return what a customer owes a farmer for the customer's other reservations, also for those that have ended."""
     total = Decimal(0)
     for record in reader.find(Filter(customer_tid=case.reservation.customer_tid)):
         other = context.documents.readable(record) if record.id != case.reservation.id else None

@@ -55,7 +55,7 @@ _UNLIMITED = 2**60
 
 
 class ReservedCapacity(NamedTuple):
-    """What is reserved on a node. Containers are counted, as the node can change the size of their roots."""
+    """The resources reserved on a node, and its number of containers, whose root disk size the node can change."""
 
     resources: Resources = NOTHING
     containers: int = 0

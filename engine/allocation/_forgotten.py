@@ -24,7 +24,7 @@ _ASK_THE_OPERATOR = "ask its operator to run `workloadmanager recovery adopt`, a
 
 
 class ForgottenReservation(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A reservation on one node, of which the store lacks the deployment or the latest revision."""
+    """A reservation that a node runs, but whose deployment or latest revision a database restore has lost."""
 
     reservation_id: int
     customer_tid: int
@@ -50,7 +50,7 @@ class ForgottenReservation(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class InventoryOutcome(msgspec.Struct, frozen=True):
-    """What a node's last report of its workloads has shown: the reservations that a restored store lacks."""
+    """The reservations that one node last reported, and that the server's database lacks since it was restored."""
 
     restored_id: int = 0  # identifies the restore after which it was made
     forgotten: tuple[ForgottenReservation, ...] = ()

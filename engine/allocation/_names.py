@@ -24,7 +24,7 @@ KEPT_FOR = 30 * 86400
 
 
 class _NameHolder(NamedTuple):
-    """The reservation that holds a public name."""
+    """The customer and reservation that hold a domain name at a gateway, or keep it for a while after its use."""
 
     customer_tid: int
     reservation_id: int  # 0 once it no longer publishes the name

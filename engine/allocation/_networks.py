@@ -28,7 +28,7 @@ _decode = msgspec.msgpack.Decoder(list[int]).decode
 
 
 class NetworkClaim(msgspec.Struct, frozen=True, gc=False):
-    """A claim of a customer's network on a node: to its network name, or to a WireGuard port."""
+    """A network name or a WireGuard port that a reservation takes on a node, so that no other network gets it."""
 
     key: str  # of its document
     node_id: str

@@ -32,7 +32,7 @@ _HORIZON = 122  # renewals, which are ten years
 
 
 class Forecast(NamedTuple):
-    """What the running apps of a customer will take from a balance."""
+    """A forecast for a customer's prepaid balance: what the apps cost per month, and which it cannot renew."""
 
     monthly: Decimal  # for 30 days
     shortfalls: dict[int, int]  # the end of each app that it cannot renew within ten years, by id
@@ -58,7 +58,7 @@ class _Priority(IntEnum):
 
 
 class _Draw(NamedTuple):
-    """One renewal that a balance is to pay."""
+    """One future renewal of an app, with its time and price, in the forecast of how long a prepaid balance lasts."""
 
     begins: int
     priority: _Priority
@@ -190,7 +190,7 @@ def _foresee_renewal(
 
 
 def _is_renewed(context: Context, reader: Reader, case: ReservationState, farmer: int) -> bool:
-    """Return whether the next renewal of a farmer's part will start by itself, after her customer's earlier ones."""
+    """Return whether the next renewal of a farmer's part will start by itself, after the customer's earlier ones."""
     balances = [read_balance(reader, key) for key in _list_keys(case) if key.farmer_tid == farmer]
     end = max(case.end_of(farmer), case.ends - 1) if farmer in case.terms.stop_times else case.end_of(farmer)
     is_covered = all(balance and _lasts_beyond(context, reader, balance, case, end) for balance in balances)

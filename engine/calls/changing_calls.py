@@ -183,7 +183,7 @@ def _reply(
 
 
 class _RevisionCall(SigningCall):
-    """The base of the calls that sign a revision."""
+    """The base of the actors that take a signature to approve a reservation's revision, or to confirm its payment."""
 
     _blocks = {  # noqa: RUF012 - as the base has it
         **SigningCall._blocks,  # noqa: SLF001 - of its base

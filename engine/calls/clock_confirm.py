@@ -8,7 +8,7 @@ from ..transactions._outages import postpone_grace_periods
 
 
 class ClockConfirm(CallActor):
-    """Confirm that the clock is right after it jumped, or after the manager was off for more than an hour.
+    """Confirm that the server's clock is right after it jumped, or after the server was off for more than an hour.
 
     From then on, deadlines follow the clock again, so reservations can end at once. No grace period gets shorter.
 

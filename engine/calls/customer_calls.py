@@ -48,7 +48,7 @@ class WorkloadRetry(_CustomerCall):
 
 
 class PaymentReturned(_CustomerCall):
-    """Confirm that a farmer has refunded the time that did not run.
+    """Confirm, as the customer, that a farmer has refunded the paid time in which a reservation did not run.
 
     The workloads on this farmer's lost nodes are deleted then.
 

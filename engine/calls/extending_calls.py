@@ -42,7 +42,9 @@ signature = (S)        # made with the signer's private key, 128 hex digits""",
         for number in _requests(case, purpose, tid, until):
             verification = verify(reservation_id=reservation_id, forms=("bound",), number=number, until=until)
             if verification:
-                signed = rules.Answered(purpose, rules.Approval(tid, number, signature, cause.now, reason), until)
+                signed = rules.ExtensionSigned(
+                    purpose, rules.Approval(tid, number, signature, cause.now, reason), until
+                )
                 return self._sign(record, signed, purpose, cause)
         raise PermissionDenied(f"the signature is refused: {verification.reason}", path="signature")
 

@@ -104,7 +104,7 @@ class ToolsAsk(CallActor):
 
 
 class ToolsPoll(CallActor):
-    """Return the eight oldest questions that a node has not answered yet.
+    """Return the eight oldest requests for a container's log and usage that a node has not answered yet.
 
     It does not wait: ``tools`` of `workloads_list` tells a node when to call it.
 
@@ -133,7 +133,7 @@ class ToolsPoll(CallActor):
 
 
 class ToolsAnswer(CallActor):
-    """Answer or refuse a question from `tools_poll`. Only the first answer counts.
+    """Answer or refuse, as a node, a request for a container's log and usage. Only the first answer counts.
 
     Errors: ``input`` for a field that is too long; ``permission`` for users and other nodes.
 

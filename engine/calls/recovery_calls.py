@@ -87,7 +87,7 @@ class RecoveryReport(CallActor):
 
 
 class RecoveryGet(CallActor):
-    """Return what nodes run although the server has forgotten it.
+    """Return the reservations that nodes run, but that the server has forgotten by being restored from a backup.
 
     Errors: ``permission`` for everybody but the operator.
 
@@ -111,7 +111,7 @@ class RecoveryGet(CallActor):
 
 
 class RecoveryAdopt(ChangingCall):
-    """Store a forgotten reservation or revision again, as its nodes have it. Nothing restarts.
+    """Store again, as its nodes have it, a reservation or revision lost in a server restore. Nothing restarts.
 
     Its customer's signature is verified. What it costs is on credit until its farmers confirm the payment again.
 
@@ -148,7 +148,7 @@ class RecoveryAdopt(ChangingCall):
 
 
 class RecoveryDiscard(CallActor):
-    """Let the nodes delete a forgotten reservation with its data.
+    """Let the nodes delete, with its data, a reservation that the server forgot when it was restored from a backup.
 
     If only a revision is forgotten, nothing is deleted: the nodes keep it until the customer signs the next one.
 

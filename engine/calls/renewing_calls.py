@@ -10,14 +10,14 @@ from ..transactions._signing import SigningCall
 
 
 class SignRenew(SigningCall):
-    """Agree to renewals, as the customer or a co-signer, or withdraw that.
+    """Agree to automatic renewals of a reservation, as the customer or a co-signer, or withdraw that consent.
 
     Seven days before each end, the server then requests an extension of 30 days in the signer's name. Her signature
     with the highest number counts; ``status.renewal`` of `reservation_get` has it. Signing again changes nothing.
 
     Errors: ``input`` for a number below 1; ``not_found`` if there is no such reservation or signer; ``permission`` if
     the signature does not verify, or the signer is not listed; ``conflict`` if the reservation has ended, the number
-    is not higher than her last one, or she has signed the deletion.
+    is not higher than the signer's last one, or the signer has signed the deletion.
 
     ```in
     reservation_id = (I)   # the reservation
@@ -43,5 +43,5 @@ class SignRenew(SigningCall):
         if not verification:
             raise PermissionDenied(f"the signature is refused: {verification.reason}", path="signature")
         cause = self._by(tid)
-        event = rules.Answered(purpose, rules.Approval(tid, number, signature, cause.now), until)
+        event = rules.ExtensionSigned(purpose, rules.Approval(tid, number, signature, cause.now), until)
         return self._sign(record, event, purpose, cause)

@@ -40,7 +40,7 @@ class SignSuspend(_SuspendingCall):
     """Stop a running reservation at the nodes of one farmer, or everywhere as the operator.
 
     Its data stays for seven days. Unless it is resumed, it is then deleted there, and the farmer owes the price of the
-    time since the suspension. She signs the number of her entries in ``status.suspensions``, plus one.
+    time since the suspension. The farmer signs the number of her entries in ``status.suspensions``, plus one.
 
     Errors: ``input`` without a reason; ``not_found`` if there is no such reservation or signer; ``permission`` if the
     signature does not verify, or the signer is not one of the farmers; ``conflict`` if the reservation does not run,

@@ -4,10 +4,13 @@ from concurrent.futures import Future
 
 from ... import rules
 from ...bcdb import Transaction
+from ...errors import InputError
 from ...rules.reservation._terms import ProgressPhase
 from ..runtime._access import acting_node
 from ..transactions._changes import current_case, record_of
 from ..transactions._reporting import ReportingCall, stored_line
+
+_MAX_PULL = 2**30  # MiB
 
 
 class WorkloadProgress(ReportingCall):
@@ -26,17 +29,25 @@ class WorkloadProgress(ReportingCall):
     node_id = (S)   # the node that reports, if the workload is on several
     phase = (S)     # awaits_upload if the node lacks an image that only the customer has; else empty
     running_revision = 0 (I)  # the revision that brought the version which the node runs or starts meanwhile
+    pull = (dict)   # while it pulls: {"image": "nginx:1.27", "done": 12.0, "total": 68.5}, in MiB
     ```
     """
 
     def workload_progress(
-        self, *, gwid: str, message: str, node_id: str = "", phase: str = "", running_revision: int = 0
+        self,
+        *,
+        gwid: str,
+        message: str,
+        node_id: str = "",
+        phase: str = "",
+        running_revision: int = 0,
+        pull: dict[str, object] | None = None,
     ) -> Future[object] | object:
         node_id = acting_node(self._caller, node_id)
         parsed = rules.parse_gwid(gwid)
         case, node_id = self._find_reporter(parsed, node_id, path="gwid")
         progress = rules.ProgressMessage(parsed.workload_id, node_id, stored_line(message))
-        stage = ProgressPhase(stored_line(phase), max(running_revision, 0))
+        stage = ProgressPhase(stored_line(phase), max(running_revision, 0), _read_pull(pull) if pull else None)
         if rules.with_progress(case, progress, stage) is case:
             return self._state(case)
         context = self._context
@@ -62,3 +73,11 @@ class WorkloadProgress(ReportingCall):
         stored = self._submit(change, self._state, cause, parsed.reservation_id)
         stored.add_done_callback(notify)
         return stored
+
+
+def _read_pull(pull: dict[str, object]) -> tuple[str, float, float]:
+    match pull:
+        case {"image": str(image), "done": int() | float() as done, "total": int() | float() as total}:
+            if 0 <= done <= total and 0 < total < _MAX_PULL:
+                return stored_line(image), float(done), float(total)
+    raise InputError("must have an image, and the numbers done and total, with done from 0 to total", path="pull")

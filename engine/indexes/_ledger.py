@@ -30,7 +30,7 @@ Month = tuple[int, int]
 
 
 class MonthTotal(NamedTuple):
-    """The sum of one farm's ledger postings in a month, for one farmer, currency and column."""
+    """A farm's earnings in a month, for one farmer, currency and column (received, returned, owed or credit)."""
 
     farmer_tid: int
     currency: str

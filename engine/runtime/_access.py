@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from ...bcdb import next_origin, origin_name
-from ...errors import InputError, PermissionDenied, Problem, SchemaError
+from ...errors import Code, InputError, Message, PermissionDenied, Problem, SchemaError
 from ...models import FOLDER
 from ...rules import Purpose, ReservationState, signers_of, with_fields, without_logs, without_secrets
 from ...rules.reservation._reports import without_reasons
@@ -46,7 +46,7 @@ class CallDeclaration(msgspec.Struct, frozen=True):
 
 
 class CallSchemas(NamedTuple):
-    """The schemas of a call: of its arguments, and of its reply."""
+    """The schemas of one API call: that of its arguments, and that of its reply."""
 
     input: Schema
     output: Schema
@@ -152,7 +152,7 @@ def _block_schema(
 
 
 class Role(StrEnum):
-    """The role of a caller (``docs/reference/access.md``)."""
+    """The role that decides which API calls a caller may make, such as user or node (``docs/reference/access.md``)."""
 
     host = "host"  # code in this process, which could open the store itself
     operator = "operator"  # the operator, logged in
@@ -217,11 +217,11 @@ _ALLOWED = {
 }
 
 
-def _refused(message: str, role: str) -> PermissionDenied:
+def _refused(message: str, role: str, code: Code = "") -> PermissionDenied:
     """Return the error for a caller who has to log in with a role. The message ends with how to do it."""
     how = "AUTH with a secret, or auth.challenge with a key"
     typed = f"--role {role} --login KEY, or a secret in WORKLOADMANAGER_SECRET"
-    return PermissionDenied(f"{message}: {how}", next_step=typed, advice=how)
+    return PermissionDenied(Message(f"{message}: {how}", code=code), next_step=typed, advice=how)
 
 
 def check_access(call: CallDeclaration, caller: Caller) -> None:
@@ -229,7 +229,7 @@ def check_access(call: CallDeclaration, caller: Caller) -> None:
     if caller.role in _ALLOWED[call.access]:
         return
     if call.access is Access.session:
-        raise _refused(f"{call.name} needs a login; log in first", "user:TID")
+        raise _refused(f"{call.name} needs a login; log in first", "user:TID", "login")
     message = f"{call.name} is for the operator alone, and this session is {caller}; log in as the operator"
     raise _refused(message, "operator")
 

@@ -43,7 +43,7 @@ _DEADLOCK_INTERVAL = 0.01  # seconds between two checks whether an actor and the
 
 
 class _CallReference(ActorReference):
-    """An actor reference that keeps the database's writer thread from deadlocking, as when a listener signs."""
+    """A reference to an API actor that avoids a deadlock when the database's writer thread asks, as in a listener."""
 
     def __init__(self, actor: Actor, store: Store) -> None:
         super().__init__(actor)

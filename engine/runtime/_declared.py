@@ -21,7 +21,7 @@ _LEFT_OUT = "the reply of %s lacks stored fields that its block 'out' does not d
 
 
 class ReplyFilter:
-    """Removes undeclared fields from the replies of a package's call, and logs each field the first time."""
+    """Strips stored fields that an add-on package's call does not declare from its replies, and logs each once."""
 
     def __init__(self, call: str, registry: Registry, output: Schema, model_urls: tuple[str, ...]) -> None:
         self._call = call

@@ -124,7 +124,7 @@ class _State(msgspec.Struct):
 
 
 class _PartialBody(msgspec.Struct):
-    """A few fields of a stored reservation, for `signed_text` and `all_run`. Decoding all of it is slow."""
+    """A stored reservation, decoded only for its signed JSON and its workload results, as decoding all is slow."""
 
     json: str
     results: list[_State]

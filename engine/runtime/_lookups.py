@@ -36,7 +36,7 @@ class Directory(Protocol):
 
 
 class SignedKeyChange(Protocol):
-    """A change of a user's key, with the text that the old key has signed."""
+    """The protocol of a change of a user's public key, as a phonebook returns it: old key, signed text, signature."""
 
     @property
     def old_key(self) -> str: ...

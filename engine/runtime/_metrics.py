@@ -25,7 +25,7 @@ _STORE_INTERVAL = OFFLINE_AFTER // 2  # seconds, so that other processes never t
 
 
 class Meter:
-    """The metrics of one call. Only one thread at a time may write.
+    """The latency histograms and refusal counts of one API call. Only one thread at a time may write.
 
     Attributes:
         handled: the seconds for which its actor handled each message.
@@ -44,7 +44,7 @@ class Meter:
 
 
 class PollTimes:
-    """When each node polled last: in ``seen`` by `time.monotonic`, and in ``times`` as Unix time.
+    """When each node last polled for work: in ``seen`` by `time.monotonic`, and in ``times`` as Unix time.
 
     ``left_out`` counts polls of further nodes after the limit was reached. ``waiting`` is the number of polls that
     wait for work now.
@@ -134,7 +134,7 @@ ELSEWHERE = 0
 
 
 class FeedEvent(NamedTuple):
-    """An event that a reservation has accepted, as subscribers get it."""
+    """One stored change of a reservation, with its position in the live feed that subscribers read."""
 
     number: int  # its position in the feed
     reservation_id: int  # the reservation, or `ELSEWHERE`
@@ -142,7 +142,7 @@ class FeedEvent(NamedTuple):
 
 
 class Feed:
-    """The latest events of all reservations, in order, from all processes, since `follow` was called.
+    """A live feed for subscribers: the latest reservation events of all processes, in order, since `follow`.
 
     It reads them from the store on demand.
 

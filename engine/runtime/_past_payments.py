@@ -13,7 +13,7 @@ _MAX_RESERVATIONS = 256
 
 
 class _Entry(NamedTuple):
-    """The cached payments of one reservation."""
+    """The cached payments of one reservation for billing periods that are over, and the state they came from."""
 
     case: ReservationState  # without what nodes report
     now: int
@@ -23,7 +23,7 @@ class _Entry(NamedTuple):
 
 
 class PastPayments:
-    """A cache of the payments of the reservations read last. An entry is used only for an equal reservation."""
+    """Caches payments for past billing periods of recently read reservations, to speed up their status if unchanged."""
 
     def __init__(self) -> None:
         self._lock = Lock()

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from ...bcdb import Filter, Reader, Record, Transaction
-from ...rules import OPEN, NextAction, Task, ends_soon, tasks_of
+from ...rules import OPEN, NextAction, ToDo, ends_soon, tasks_of
 from ...rules.reservation._relatives import may_be_replaced
 from ._documents import ReservationCodec
 from ._successors import find_successor_id
@@ -30,7 +30,7 @@ class TaskRow(NamedTuple):
 
     time: int  # the deadline, or from when it is urgent
     reservation_id: int
-    task: Task
+    task: ToDo
 
 
 class WaitingReservation(NamedTuple):
@@ -122,7 +122,7 @@ class TaskIndex:
         """Return the rows of a reservation, each with its list. Remember them, and when they change next."""
         documents = self._documents
         since = cache(lambda: documents.history.since(reader.history(record.id)))
-        tasks: Sequence[Task] = ()
+        tasks: Sequence[ToDo] = ()
         if documents.all_run(record):
             tasks = [ends_soon(record.customer_tid, record.epoch, record.deadline)]
         elif case := documents.readable(record):
@@ -139,7 +139,7 @@ class TaskIndex:
         return rows
 
     def _rows_of(
-        self, record: Record, tasks: Sequence[Task], since: Callable[[], int]
+        self, record: Record, tasks: Sequence[ToDo], since: Callable[[], int]
     ) -> Iterator[tuple[list[Any], Any]]:
         begun = [task for task in tasks if task.begins <= self.now]
         for task in (*begun, *paying_tasks(begun, record.customer_tid)):
@@ -151,12 +151,12 @@ class TaskIndex:
                 yield waiting, WaitingReservation(order, record.id, *details)
 
 
-def paying_tasks(tasks: Iterable[Task], customer_tid: int) -> list[Task]:
+def paying_tasks(tasks: Iterable[ToDo], customer_tid: int) -> list[ToDo]:
     """Return what the customer of a reservation has to pay, given its tasks."""
     paid = next((task for task in tasks if task.does in _CONFIRM and not task.is_free), None)
     return [replace(paid, who=str(customer_tid), does=PAY)] if paid else []
 
 
-def urgency(task: Task, now: int) -> tuple[bool, bool, int]:
+def urgency(task: ToDo, now: int) -> tuple[bool, bool, int]:
     """Return a sort key: urgent tasks come first, and of these the ones with the earliest deadline."""
     return task.urgent_from > now, not task.until, task.until or task.urgent_from

@@ -28,9 +28,9 @@ _INTERVAL = 0.1  # seconds between two checks for changes by other processes, an
 
 
 class WaitingRequest(Request, frozen=True):
-    """A request message to an actor, whose answer may wait until there is something to return.
+    """A long poll: a request message to an actor, whose answer may wait until there is something to return.
 
-    A long poll. The server completes ``ended`` to get the answer at once, for example if the client has gone.
+    The server completes ``ended`` to get the answer at once, for example if the client has gone.
     """
 
     ended: Future[None] = msgspec.field(default_factory=Future)

@@ -42,7 +42,7 @@ _KEY = re.compile(r"[0-9a-f]{64}")
 
 
 class Adoption(msgspec.Struct, frozen=True):
-    """A reservation that a restored store lacks, and gets back from its nodes. Its latest text is verified."""
+    """Stores again a reservation lost in a database restore, from its nodes' copies. Its latest JSON is verified."""
 
     context: Context
     reports: Mapping[str, ForgottenReservation]  # by node id

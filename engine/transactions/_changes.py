@@ -56,7 +56,7 @@ _UNBLOCKING = (Resumed, CustomerRefused, NodePaused, rules.NodeLost, rules.NodeF
 
 
 class SingleUseSignature(msgspec.Struct, frozen=True):
-    """A signature that does not name its purpose, so it counts only once (``docs/reference/signatures.md``).
+    """A user's signature that names no purpose, and so is accepted only once (``docs/reference/signatures.md``).
 
     ``digest`` is the SHA-256 of the signature, ``purpose`` its use in this call.
     """
@@ -77,7 +77,7 @@ class ChangeCause(msgspec.Struct, frozen=True):
 
 
 class ChangingCall(CallActor):
-    """The base of the calls that change a reservation: apply an event, and answer."""
+    """The base of the API actors that change a reservation by applying an event to its state machine."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)

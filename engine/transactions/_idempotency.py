@@ -23,7 +23,7 @@ MAX_KEY_LENGTH = 64
 
 
 class _KeyUse(msgspec.Struct, frozen=True, array_like=True):
-    """The use of an idempotency key: the reservation, a digest of its data, and the day."""
+    """The stored record of a registration's idempotency key: the reservation, a digest of its data, and the day."""
 
     reservation_id: int
     digest: bytes

@@ -26,16 +26,16 @@ _decode = msgspec.msgpack.Decoder(Availability).decode
 
 
 class NodeTask(NamedTuple):
-    """What a person has to do about one node."""
+    """A to-do about one node for a farmer or a customer, such as to approve the node, or to note that it is offline."""
 
     node_id: str
     does: str  # `APPROVE`, `COMPARE`, `OFFLINE`, `OUTAGE`, or a key of `NODE_WARNINGS`
     seen: int = 0  # when an offline node polled last, in Unix time
-    reservations: tuple[int, ...] = ()  # the first ones that run on an offline node; for a customer, of hers
+    reservations: tuple[int, ...] = ()  # the first ones that run on an offline node; a customer gets only her own
 
 
 class NodeTasks:
-    """Finds the nodes that wait for approval, and those with running reservations that are offline.
+    """Makes people's to-dos about nodes: those that wait for approval, and offline ones with running reservations.
 
     To find them, it reads all nodes. A large grid does that only every few seconds, so that a page stays cheap.
     """

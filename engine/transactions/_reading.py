@@ -24,8 +24,8 @@ def check_numbers(**arguments: int) -> None:
         raise InputError.of(Problem(f"must be 0 or more, not {value}", path=name) for name, value in negative.items())
 
 
-class Page:
-    """The space left in one page of a list's reply. The first entry always fits, whatever its size.
+class PageBudget:
+    """Tracks how many entries and bytes still fit into one page of a list reply. The first entry always fits.
 
     It holds ``limit`` entries, or ``size`` stored bytes; 0 means no limit.
     """

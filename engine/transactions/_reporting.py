@@ -11,7 +11,7 @@ _MAX_LINE_LENGTH = 200  # the maximum length of a message or a reason; longer on
 
 
 class StateCall(ChangingCall):
-    """The base of the calls that answer with the state of the reservation."""
+    """The base of the API actors that change a reservation, and reply with only its state (``next_action``)."""
 
     _access = Access.session
     _blocks = {  # noqa: RUF012 - as the base has it
@@ -23,7 +23,7 @@ class StateCall(ChangingCall):
 
 
 class ReportingCall(StateCall):
-    """The base of the calls: finds the workload and the node that reports on it."""
+    """The base of the actors that take a node's report on a workload; it finds the reservation and that node."""
 
     def _find_reporter(
         self, gwid: rules.Gwid, node_id: str, *, path: str, report: rules.SignedReport | None = None

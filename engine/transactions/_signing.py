@@ -26,7 +26,7 @@ _PAYMENTS = (rules.Purpose.farmer, rules.Purpose.extend_paid, rules.Purpose.chan
 
 
 class SigningCall(ChangingCall):
-    """The base of the calls: verifies a signature, counts it, and answers who can still sign."""
+    """The base of the actors that take a signature for a reservation, verify and count it, and reply who is missing."""
 
     _access = Access.anybody
     _blocks = {  # noqa: RUF012 - as the base has it

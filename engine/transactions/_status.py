@@ -27,7 +27,7 @@ _PARTS = ("status.workload", "status.task", "status.price", "status.refund", "st
 _OF_TASK = ("who", "does", "until", "done", "needed")
 
 
-class _OfReplies(rules.Wording):
+class _ReplyWording(rules.Wording):
     """The wording of the warnings in API replies, which calls farmers by their names in the phonebook."""
 
     def __init__(self, context: Context) -> None:
@@ -153,7 +153,7 @@ def read_running_options(
 
 
 class StatusBuilder:
-    """Creates the statuses for one reply. Each name is looked up once. Only a ``caller`` can get private fields."""
+    """Builds the ``status`` of each reservation in one API reply, caching names. Private fields need a ``caller``."""
 
     def __init__(self, context: Context, caller: Caller | None = None, *, with_snapshots: bool = True) -> None:
         self._caller = caller
@@ -194,11 +194,13 @@ class StatusBuilder:
         ]
         warnings = []
         if with_warnings := with_warnings and (self._caller is None or sees_secrets(self._caller, case)):
-            warnings = _list_warnings(self._context, case, _OfReplies(self._context), offline, until)
+            warnings = _list_warnings(self._context, case, _ReplyWording(self._context), offline, until)
         requests = case.terms.requests
         payments = self._context.past_payments.list_payments(settled, self._now, partial(self._build_payment, settled))
+        summary, remarks = rules.summary_of(case, statuses, self._now, self._find_name, offline=len(offline))
         status = self._new(
-            summary=rules.summary_of(case, statuses, self._now, self._find_name, offline=len(offline)),
+            summary=summary,
+            remarks=remarks,
             state=states.app.value,
             workloads=self._build_workloads(case, states),
             sites=self._sites(case, statuses) if case.terms.sites else [],

@@ -21,7 +21,7 @@ from ._updates import drop_old_ways_back, record_failed_updates, report_way_back
 
 
 class NodeApps:
-    """The table of a node's apps, which keeps their containers off volumes that are being restored.
+    """Tracks the backup state of a node's apps, and keeps their containers off volumes that are being restored.
 
     All apps on this node. Any thread can read and call `admit`. The other methods are for the agent's thread.
     """

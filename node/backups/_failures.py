@@ -48,7 +48,7 @@ _MAX_QUOTED = 300  # characters
 
 
 class Interrupted(Exception):
-    """Raised when a change of the app or more urgent work overtakes a backup or a prune. That is no failure."""
+    """Raised when an app's update or more urgent work interrupts a backup or a prune. This is not a failure."""
 
 
 class PauseTooLong(RuntimeError):

@@ -12,7 +12,7 @@ from ..trust._store import SignedText
 
 
 class GoodVersion(NamedTuple):
-    """Identifies the version of a container or volume that runs now, or to which the node would roll back."""
+    """The version of a container or volume that runs now, or that a rollback would restore, as backups record it."""
 
     since: int
     revision: int  # the one that brought it

@@ -24,7 +24,7 @@ _NO_SPACE = re.compile(f" ({_CACHE}|{SPARE_CACHE}|/tmp)/.*no space left on devic
 
 @dataclass(slots=True)
 class ScratchSpace:
-    """The disk, the tmpfs and the caches of one backup container."""
+    """Provides the temporary disk space, the tmpfs and the caches for the container in which restic backs up an app."""
 
     _workload: LocalWorkload
     _has_cache: bool = False

@@ -42,7 +42,7 @@ class RepositoryHistory(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class AnonymousVolume(msgspec.Struct, frozen=True):
-    """A record of an image's ``VOLUME`` folder that is kept on the container's own disk."""
+    """Identifies an image's ``VOLUME`` folder that lies on the container's own disk, so that backups include it."""
 
     gwid: str
     service: str  # the name of that container, or else its number

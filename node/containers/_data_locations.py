@@ -84,7 +84,7 @@ def is_half_moved(workload: LocalWorkload) -> bool:
 class DataLocations:
     """Moves a stopped container's data between its volumes and its own disk.
 
-    The homes of a container whose program has ended. ``volumes`` has the mounted ones of both layouts, by id.
+    ``volumes`` has the mounted ones of both layouts, by id.
 
     Hold their locks while it is used, so that two containers do not both find a volume empty.
     """

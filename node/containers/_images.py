@@ -18,7 +18,7 @@ from typing import Annotated, Any, TypedDict
 
 import msgspec
 
-from ...client.status._pulls import parse_pull
+from ...client.agent._types import facts_of
 from ...common.platforms import ARCHITECTURE, list_platforms
 from ...rules import Healthcheck, RegistryLogin
 from ...rules.hosting._uploads import is_uploaded, read_image_digest
@@ -109,7 +109,7 @@ def _read_healthcheck(config: bytes) -> _ImageHealthcheck | None:
 
 
 class Images:
-    """Pulls and pins the images of containers.
+    """Pulls images on a node, pins each container to the image that it got, and removes the unused images.
 
     Provides containers with their images. ``workloads`` is the folder with the records that pin them.
     """
@@ -220,7 +220,7 @@ class Images:
     ) -> Image:
         for _ in range(_PULL_ATTEMPTS):
             pulled = self._fetch(task, record.image, name, login)
-            if parse_pull(task.status.message):  # its last bytes would stay until the container starts
+            if "pull" in facts_of(task.status.message):  # its last bytes would stay until the container starts
                 task.set("pending", UNPACKING.format(name))
             self._storage.sync()
             if image := self._pin(workload, record, pulled, name):

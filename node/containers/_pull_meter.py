@@ -7,7 +7,7 @@ request for that as another pull. If a podman draws other bars, the pull works a
 import re
 from typing import NamedTuple
 
-from ...client.status._pulls import PullProgress, describe_pull
+from ...client.agent._types import NodeMessage
 from ...common.amounts import bytes_in
 
 UNPACKING = "unpacking the image {}"
@@ -16,6 +16,7 @@ _SIZE = r"([0-9]{1,15}(?:\.[0-9]{1,2})? ?(?:b|[KMGT]iB))"
 _BAR = re.compile(rf"Copying blob (\w+) \[[-=> ]*\] {_SIZE} / {_SIZE}")
 _END = re.compile(r"Copying blob (\w+) (?:done|skipped)")
 _MIN_TOTAL = 0.1  # MiB; less would be shown as 0
+_MAX_NAME_LENGTH = 150  # servers cut a message after 200 characters
 
 # In seconds. Each report is a commit in the server's store.
 _FIRST_INTERVAL = 2.0
@@ -61,4 +62,7 @@ class PullMeter:
         self._reported = now
         if all(layer.is_complete for layer in layers):
             return UNPACKING.format(self._image)
-        return describe_pull(PullProgress(self._image, sum(layer.done for layer in layers), total))
+        image = self._image if len(self._image) <= _MAX_NAME_LENGTH else f"{self._image[:_MAX_NAME_LENGTH]}…"
+        done, total = round(sum(layer.done for layer in layers), 1), round(total, 1)
+        pull = {"image": image, "done": done, "total": total}
+        return NodeMessage(f"pulling the image {image}: {done:.1f} of {total:.1f} MiB", pull=pull)

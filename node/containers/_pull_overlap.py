@@ -26,7 +26,7 @@ class PullInterference(RuntimeError):
 
 
 class RunningPulls:
-    """Tracks which image pulls overlap on a node. None begins or ends while somebody holds ``lock``."""
+    """Tracks a node's concurrent image pulls, so that one can retry alone. None begins or ends under ``lock``."""
 
     def __init__(self, lock: threading.RLock, clean_up: Callable[[], None]) -> None:
         self._lock = lock

@@ -98,7 +98,7 @@ def split_name(name: str) -> tuple[str, str]:
 
 
 class PulledImage(NamedTuple):
-    """An image that podman has just pulled."""
+    """The id and the registry digest of an image that a node has just pulled with podman."""
 
     image_id: str
     digest: str = ""  # as the registry has told it, if the image was there already

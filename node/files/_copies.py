@@ -50,7 +50,7 @@ class CopiedFile(msgspec.Struct, frozen=True):
 
 
 class CopiedFiles(msgspec.Struct, omit_defaults=True):
-    """The files that were copied into a container. This is ``copies.json``: do not rename its fields."""
+    """A node's record of the ordered files copied into a container, in ``copies.json``. Do not rename its fields."""
 
     since: int = 0  # the version that was created last
     mounted: list[CopiedFile] = []  # in that version

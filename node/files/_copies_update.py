@@ -25,7 +25,7 @@ MountRoot = Callable[[LocalWorkload], AbstractContextManager[Path]]
 
 
 class CopiedFilesUpdate:
-    """Replaces the files that were copied into a container's last version by the ``wanted`` ones.
+    """Replaces the files that a node copies into a container at an update, and keeps those the app has changed.
 
     From the copies of the last version to the ``wanted`` ones. Call `move_data`, if needed, and then `finish`.
     """

@@ -30,7 +30,7 @@ _START_LOCK = threading.Lock()
 class BindfsMounts:
     """The bindfs mounts that give one container a host folder whose file system lacks ID-mapped mounts.
 
-    The mirrors of one container. They last until ``stack`` is closed, or as long as `keep_for` says.
+    They last until ``stack`` is closed, or as long as `keep_for` says.
     """
 
     def __init__(self, stack: ExitStack, node_folder: Path, first_id: int) -> None:

@@ -46,7 +46,7 @@ def _find_cause(share: Path, path: Path, first_id: int) -> str:
 class ShareSurvey:
     """Scans the host folders that a node shares with containers for parts to which no app could write.
 
-    The latest survey of a node's shares. It runs in a thread, as a NAS can hang.
+    It runs in a thread, as a NAS can hang.
     """
 
     def __init__(self, shares: Collection[Path], first_id: int) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
-from ...rules import File, WorkloadOptions
+from ...rules import EmbeddedFile, WorkloadOptions
 from ...rules.hosting._data_layout import SINGLE_FILE
 from ...rules.reservation._files import is_private
 from ..containers._arguments import list_single_files, normal_path
@@ -29,13 +29,13 @@ def open_single_files(
         trees = {}
         for target in list_single_files(options):
             sent = options.files.get(target) if target in options.filled else None
-            trees[target] = _clone(mounted[target], target, workload.uid_base, sent or File(b""))
+            trees[target] = _clone(mounted[target], target, workload.uid_base, sent or EmbeddedFile(b""))
             stack.callback(os.close, trees[target])
             restrict_mounts(trees[target], None, is_read_only=target in read_only)
         yield trees
 
 
-def _clone(volume: Path, target: str, owner: int, file: File) -> int:
+def _clone(volume: Path, target: str, owner: int, file: EmbeddedFile) -> int:
     """Return a new mount of the file of a volume. Only an empty volume gets the customer's ``file``."""
     with lock_volume(volume):
         if is_empty(volume) or _is_half_made(volume / SINGLE_FILE):

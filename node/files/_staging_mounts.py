@@ -18,7 +18,7 @@ _STAGES = Path("/run/workloadmanager-shares")
 
 
 class StagingMounts:
-    """The mount points on which a node prepares the files and folders that containers get."""
+    """Manages the temporary mount points through which a node hands files to podman, out of the reach of apps."""
 
     def __init__(self, node_folder: Path) -> None:
         self._folder = _STAGES / short_hash(node_folder)

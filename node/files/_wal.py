@@ -12,13 +12,14 @@ import errno
 import logging
 import os
 import posixpath
+import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Protocol
 
-from ...client.status._wal import describe_left_logs
+from ...client.agent._types import NodeMessage
 from ...rules.hosting._data_layout import SINGLE_FILE, find_mountpoint
 from ..containers._arguments import normal_path
 from ..containers._dependencies import Dependencies, missing_volume
@@ -56,7 +57,7 @@ _MAX_IN_MEMORY = 256  # MiB of logs that the node copies into a container's tmpf
 
 
 class AppRevisions(Protocol):
-    """An interface to ask which data and jobs an app's signed revision awaits, or database logs it may delete."""
+    """Tells what an app's signed revision says of a container: data or jobs to wait for, and SQLite WALs to delete."""
 
     def awaits_data(self, workload: LocalWorkload) -> bool: ...
 
@@ -69,7 +70,7 @@ class AppRevisions(Protocol):
 class WalManager:
     """Moves the write-ahead log of each mounted SQLite file into and out of containers, so that none is lost.
 
-    The logs of all mounted files on a node. Methods that take a task run in its thread, while it has no program.
+    Methods that take a task run in its thread, while it has no program.
     """
 
     _dependencies: Dependencies
@@ -421,3 +422,15 @@ def _explaining(workload: LocalWorkload, failure: str) -> Iterator[None]:
         if error.errno == errno.ENOSPC:
             advice = f"; {MAKE_ROOM}" if workload.is_on_pool_node else "; --volume-size enlarges a volume"
         raise RuntimeError(f"{failure}: {error.strerror}{advice}") from error
+
+
+def describe_left_logs(service: str, logs: Sequence[str]) -> NodeMessage:
+    """Return the message with which a node refuses a change that would lose some logs."""
+    labels = [f"{service}:{log}" for log in logs]
+    flags = " ".join(f"--delete-data {shlex.quote(label)}" for label in labels)
+    return NodeMessage(
+        f"its program has left {' and '.join(logs)} with the latest rows of a database, and this change "
+        "would lose them; to keep them, empty that log while the app is idle, as with SQLite's "
+        f"pragma wal_checkpoint(truncate), and try again; to go on without them, give {flags}",
+        left_logs=labels,
+    )

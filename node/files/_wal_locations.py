@@ -54,7 +54,7 @@ class WalLocation(msgspec.Struct, frozen=True):
 
 
 class WalLease(msgspec.Struct, frozen=True):
-    """Records that a container has the write-ahead log of a mounted SQLite file, so that the node saves it later."""
+    """Records that a container holds a mounted SQLite file's write-ahead log, so that the node saves it afterwards."""
 
     volume: str  # of the file; for a shared file, its path on the node
     place: WalLocation

@@ -102,7 +102,7 @@ class Iptables(FirewallTable):
         return [*self._program, "-D", chain, *self._words[rule]]  # not by position, which other programs can change
 
 
-class SharedTable(FirewallTable):
+class MixedIptablesTable(FirewallTable):
     """A table of iptables-nft in which another program, such as Tailscale, has rules that iptables cannot print.
 
     nft in turn hides the extensions of iptables. So each chain is read and changed by the program that understands it.

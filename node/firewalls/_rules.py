@@ -25,7 +25,7 @@ _OUTCOMES: dict[str, set[_Outcome]] = {
 
 
 class BaseChain(NamedTuple):
-    """A chain at which packets enter a firewall."""
+    """An nftables base chain or a built-in iptables chain: its name, its hook, and whether it drops by default."""
 
     name: str
     hook: str
@@ -33,7 +33,7 @@ class BaseChain(NamedTuple):
 
 
 class RulePosition(NamedTuple):
-    """Where in another firewall a rule of the node has to be inserted."""
+    """The chain and the position at which a node inserts its rule into another program's firewall."""
 
     chain: str
     position: int  # of the rule that follows it; 0 for the end of the chain
@@ -50,7 +50,7 @@ class Blockage(NamedTuple):
 
 
 class FirewallTable(ABC):
-    """The rules of one firewall, as they were when it was read."""
+    """The base class for a parsed table of the host's firewall, which finds the rules that block a node's traffic."""
 
     def __init__(self, name: str, versions: Collection[int], bases: list[BaseChain]) -> None:
         self.name = name

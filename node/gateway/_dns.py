@@ -14,7 +14,7 @@ class NoAnswer(RuntimeError):
 
 
 class DnsRecords(NamedTuple):
-    """The CNAME chain and the A records of a name."""
+    """The CNAME chain and the A records of a host name, which a gateway looks up to verify a custom domain."""
 
     names: list[str]  # the name, and the targets of its CNAMEs in their order
     addresses: list[str]  # IPv4

@@ -51,7 +51,7 @@ class RequestedRoutes(NamedTuple):
 class Gateway:
     """Serves the public names of apps on this node, with Caddy.
 
-    The names on this node. Thread-safe. Without options it serves none, but still records the claims.
+    Thread-safe. Without options it serves none, but still records the claims.
 
     ``notify`` is called after `generation` has increased.
     """

@@ -41,7 +41,7 @@ class _PublicName:
 class Publisher:
     """Publishes the host names of one app's network at the gateway, and retries each until it works.
 
-    The names of one network. Use it only from its task. ``notify`` is called when `has_news` turns true.
+    Use it only from its task. ``notify`` is called when `has_news` turns true.
 
     While ``is_stopped`` says so of its app, a name can wait for its container without a limit.
     """

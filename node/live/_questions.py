@@ -29,7 +29,7 @@ _MAX_REFUSAL_LENGTH = 250
 class QuestionHandler:
     """Fetches the dashboard's requests for container logs and usage from the server, and answers them.
 
-    The node's side of the mailbox. It needs no long poll of its own, as a question ends the one for workloads.
+    It needs no long poll of its own, as a question ends the one for workloads.
     """
 
     def __init__(self, manager: Manager, key: signing.Key, folder: Path, inside: WorkloadAccess) -> None:

@@ -60,7 +60,7 @@ class _Meter:
 
 
 class Sampler:
-    """Records the memory and processor use of the running containers among a machine's current ``tasks``."""
+    """Samples the memory and processor use of all running containers on a node, in one thread."""
 
     def __init__(self, tasks: Iterable[Task]) -> None:
         self._tasks = tasks

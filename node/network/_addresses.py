@@ -24,7 +24,7 @@ _LINK_LOCAL = "169.254.0.0/16"  # many machines have this route without a use fo
 
 
 class EgressAddresses(NamedTuple):
-    """The addresses of the link over which a customer network reaches the internet."""
+    """The IPv4 addresses for the veth links over which the customer networks on a node reach the internet."""
 
     host: str = HOST_ADDRESSES[0]  # the host end of every egress veth
     pool: IPv4Network = EGRESS_POOLS[0]  # has one address for the other end of each

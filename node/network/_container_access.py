@@ -23,7 +23,7 @@ logger = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class ContainerAccess:
-    """Gives containers their open ports and shared networks, and takes them away.
+    """Grants and withdraws a container's public ports on the node, and its membership in networks shared by apps.
 
     Thread-safe. Each method is idempotent.
     """

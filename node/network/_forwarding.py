@@ -76,7 +76,7 @@ _HAIRPIN_CHAIN = Template(f"""
 
 
 class Port(NamedTuple):
-    """A port of the node, with its protocol."""
+    """The protocol and the number of a port, such as ``222/tcp``, that a node can forward to a container."""
 
     protocol: str
     number: int
@@ -97,7 +97,7 @@ class Port(NamedTuple):
 
 
 class ForwardTarget(NamedTuple):
-    """The address and the port of a container, to which an open port leads."""
+    """The network namespace, the address and the port of the container to which a node forwards a public port."""
 
     netns_name: str
     address: str

@@ -92,7 +92,7 @@ class _AppliedRules(NamedTuple):
 
 
 class GatewayFilter:
-    """Lets gateways reach only the published ports of a network.
+    """Writes the nftables rules that let an HTTPS gateway reach only the published ports in an app's network.
 
     Thread-safe. ``find_access`` reads the latest signed text of a network.
     """

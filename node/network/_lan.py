@@ -29,7 +29,7 @@ _MIN_PREFIX = 8  # a route with a shorter prefix leads to the internet
 
 
 class Lan(NamedTuple):
-    """The CIDRs that egress must not reach: private ranges, and every route of the host in any routing table."""
+    """The addresses that a node's containers must not reach: private ranges, and all routes in the host's tables."""
 
     ipv4: tuple[IPv4Network, ...]
     ipv6: tuple[IPv6Network, ...]

@@ -19,7 +19,7 @@ _FILE = "shared-networks.json"
 class SharedNetworkMember(msgspec.Struct, frozen=True):
     """The record of a container that has joined networks shared between the apps of one customer.
 
-    A container in shared networks. It is stored as JSON: do not rename its fields.
+    It is stored as JSON: do not rename its fields.
     """
 
     customer: str

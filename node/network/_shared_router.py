@@ -69,7 +69,7 @@ class _Link(NamedTuple):
 
 
 class SharedRouters:
-    """The network namespaces that route between the apps of a shared network.
+    """Manages the network namespaces that route traffic between those apps of a customer that share a network.
 
     Call it from one thread at a time. It also finds the namespaces that only an earlier agent has set up.
     """

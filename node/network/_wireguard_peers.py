@@ -29,7 +29,7 @@ _DISCARD_PORT = 9
 class Peers:
     """Keeps a customer network's WireGuard tunnel connected, by resolving endpoints and sending keepalives.
 
-    The WireGuard peers of one network. Use it only from that network's task.
+    Use it only from that network's task.
     """
 
     def __init__(

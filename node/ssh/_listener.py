@@ -32,7 +32,7 @@ _ED25519 = b"ssh-ed25519"
 _SIGNATURE = b"\0\0\0\x0bssh-ed25519\0\0\0\x40"
 _SETTINGS: dict[str, Any] = {
     **ssh_protocol.ALGORITHMS,
-    "server_version": "workloadmanager",
+    "server_version": f"{ssh_protocol.SERVER_NAME}_{ssh_protocol.REVISION}",
     "login_timeout": 15,
     "max_auth_tries": 3,
     "max_startups": None,  # asyncssh would turn new connections away, so that a few idle ones lock everybody out
@@ -50,7 +50,7 @@ Source = tuple[str, str]  # the name of a listening socket, as customers' ranges
 
 
 class _HostKey(asyncssh.SSHKeyPair):
-    """The node's key as an SSH host key. The agent makes the signatures."""
+    """The SSH host key of a node's unprivileged SSH process, which asks the node agent to make each signature."""
 
     def __init__(self, public_key: bytes, sign: Callable[[bytes], bytes]) -> None:
         super().__init__(_ED25519, _ED25519, [_ED25519], [_ED25519], ssh_protocol.key_data(public_key), None)
@@ -139,7 +139,7 @@ class SshListener:
 
 
 class _Server(asyncssh.SSHServer):
-    """The callbacks of one SSH connection to the node."""
+    """The asyncssh callbacks that authenticate and serve one incoming SSH connection on a node."""
 
     def __init__(self, listener: SshListener, client: socket.socket) -> None:
         self._listener = listener

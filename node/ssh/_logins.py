@@ -28,7 +28,7 @@ _KEY_INTERVAL = 60.0  # seconds between key lookups for a customer who stays log
 
 @dataclass(slots=True)
 class _Login:
-    """One SSH login of a customer."""
+    """The node agent's record of a customer's SSH login: its key, its workload, and when the key was last checked."""
 
     tools: WorkloadTools
     key: str

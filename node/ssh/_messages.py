@@ -20,7 +20,7 @@ Gwid = Annotated[str, msgspec.Meta(pattern=r"\A[0-9]{1,10}-[0-9]{1,10}\Z")]
 
 
 class _Message(msgspec.Struct, frozen=True, tag=True, forbid_unknown_fields=True):
-    """A message between the SSH listener and the agent."""
+    """The base of the messages between the node agent and its unprivileged process that accepts SSH connections."""
 
 
 class SignRequest(_Message, frozen=True):

@@ -16,7 +16,7 @@ _ADVICE = "name a free port with node run --ssh-port PORT"
 
 
 class SshSockets:
-    """Opens the sockets of the node's SSH server, which needs root. The listener gets copies. Thread-safe.
+    """Opens the sockets of a node's SSH server as root, to pass them to its unprivileged process. Thread-safe.
 
     Attributes:
         port: the machine's port; 0 if SSH is turned off, or that port is taken.

@@ -34,7 +34,7 @@ POLL_INTERVAL = 0.1  # seconds between two looks at a container that a tool wait
 
 @dataclass(slots=True)
 class RestartRequest:
-    """A customer's request to restart a container."""
+    """A customer's pending request over SSH to restart a container, which the node agent's thread carries out."""
 
     old: Task
     work: Callable[[Task], None]

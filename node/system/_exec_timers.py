@@ -16,7 +16,7 @@ _MAX_PODMAN_TIME = 300.0  # seconds
 
 
 class ExecTimer:
-    """Limits the time of a command in the container whose init process is ``pid``.
+    """Enforces the timeout of a ``podman exec`` command, in the container whose init process is ``pid``.
 
     Only the time in which the command runs counts. While podman unpacks any image, it holds a lock for which the start
     and the end of all commands wait. That has a longer limit, which also ends a command that has dropped its marker.
@@ -41,7 +41,7 @@ class ExecTimer:
 
 
 class IdleTimer:
-    """Limits the time in which a command only waits for an answer from the network.
+    """Times out a ``podman exec`` command that has done nothing but wait for the network for too long.
 
     Seconds do not count if it waits for the processor, for the disk or for podman, so a slow machine is only slow.
     """

@@ -12,6 +12,7 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
+from ...client.agent._types import split_facts
 from ...common.private_files import replace_private_file
 from ...errors import in_words
 from ...rules.reservation._runs import KILLED, MAX_EXITS, Exit, RunHistory
@@ -99,14 +100,16 @@ def judge_end(
     if state.exit_code == 0 and (options.is_job or not is_public):
         record.is_done = True
     elif state.exit_code == 0:
-        record.failure = explain(", so nothing answers at its public address; start it, or give it restart: always")
+        clause = ", so nothing answers at its public address; start it, or give it restart: always"
+        record.failure, record.failure_facts = split_facts(explain(clause))
     elif options.restart == "no":
-        record.failure = explain("")
+        record.failure, record.failure_facts = split_facts(explain(""))
     elif options.max_restarts:
         record.ignores_end = True
         record.failed_runs += 1
         if record.failed_runs > options.max_restarts:
-            record.failure = explain(f", and has failed {record.failed_runs} times, so it is not restarted")
+            clause = f", and has failed {record.failed_runs} times, so it is not restarted"
+            record.failure, record.failure_facts = split_facts(explain(clause))
     else:
         return
     workload.save_record(record)
@@ -130,7 +133,7 @@ def forget_end(workload: LocalWorkload) -> None:
     record = workload.load_record()
     if record and (record.has_ended or record.failed_runs):
         record.is_done = False
-        record.failure = ""
+        record.failure, record.failure_facts = "", {}
         record.failed_runs = 0
         workload.save_record(record)
 

@@ -33,7 +33,7 @@ MAKE_ROOM = "delete something in the pool of its node, or enlarge that with --po
 
 
 class Pool:
-    """The one file system that all apps of a node share, without fixed sizes. A node can be without it."""
+    """An optional file system on a node, in which all apps' volumes share the space instead of having fixed sizes."""
 
     def __init__(self, node_folder: Path) -> None:
         self.mountpoint = node_folder / "pool"

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 
 class FreezeState:
-    """Whether a backup has frozen a container's volumes, and what the node does to them meanwhile. Thread-safe.
+    """Tracks whether a backup has frozen a container's volumes, and whether the node is copying data. Thread-safe.
 
     Its times are those of `time.monotonic`.
     """

@@ -8,7 +8,7 @@ from typing import Final
 class TaskPhase(StrEnum):
     """The internal phase of a node's work on one workload, such as preparing, running or stopping.
 
-    How far a task has got. What it tells the customer is its `TaskStatus`.
+    What it tells the customer is its `TaskStatus`.
     """
 
     PREPARING = auto()  # pulls, mounts, deletes, or waits for other tasks

@@ -26,14 +26,14 @@ _HANG_BACKOFF = 5.0  # seconds until the retry after podman timed out
 _CANCEL_INTERVAL = 0.2  # seconds between checks for cancellation while a task waits for a semaphore
 
 
-class Cancelled(Exception):
+class TaskCancelled(Exception):
     """Raised when a workload's task has been replaced by another, to end the old task's thread."""
 
 
 class TaskStatus(NamedTuple):
     """The state and the message that a node reports to the customer about its work on one workload.
 
-    What a task tells the customer. It is replaced as a whole, so that other threads read parts that fit together.
+    It is replaced as a whole, so that other threads read parts that fit together.
     """
 
     state: State = "pending"
@@ -51,7 +51,7 @@ class UpdatePolicy(NamedTuple):
 
 
 class Task:
-    """Deploys and watches a workload, or deletes it, in a thread of its own. Other threads read how far it is.
+    """The thread in which a node deploys and watches one workload, or deletes it. Other threads read its progress.
 
     Its `phase` changes only by `advance`. Its `state` starts as ``pending``, becomes ``ok`` when its work returns, and
     ``failed`` when its work raises. While the work runs, it can also `set` either state, and switch between them.
@@ -207,7 +207,7 @@ class Task:
 
     def raise_if_cancelled(self) -> None:
         if self._is_cancelled:
-            raise Cancelled
+            raise TaskCancelled
 
     def sleep(self, seconds: float | None, *, pidfd: int | None = None) -> bool:
         """Sleep for some seconds, or forever with None. Return True as soon as the process ``pidfd`` exits."""
@@ -241,7 +241,7 @@ class Task:
                 self._changed.wait_for(lambda: previous is None or previous.is_finished)
             self.repeat_while_podman_hangs(attempt)
             outcome = TaskStatus("ok")
-        except Cancelled:
+        except TaskCancelled:
             pass
         except Exception as error:  # noqa: BLE001 - it concerns only this workload, whose customer reads it
             reason = str(error) if isinstance(error, RuntimeError | InputError) else in_words(error)
@@ -313,7 +313,7 @@ class Tasks:
 
 
 class KeyedSemaphore:
-    """A semaphore for each key, such as a customer. A task that waits for it can be cancelled."""
+    """Limits a node's concurrent work for each key, such as a customer. A task that waits can be cancelled."""
 
     def __init__(self, limit: int) -> None:
         self._limit = limit

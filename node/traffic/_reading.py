@@ -43,12 +43,12 @@ class TrafficDestination:
 
 @dataclass(frozen=True, slots=True)
 class AppTraffic:
-    """The traffic of an app in the last 14 days. The bytes are those of its networks."""
+    """A node's report of an app's network traffic in the last 14 days: its bytes in and out, and its destinations."""
 
     reservation_id: int
     name: str
     customer_tid: int
-    customer: str  # her name, as the server has told it to the node
+    customer: str  # the customer's name, as the server has told it to the node
     is_complete: bool  # false if it had more destinations than the node keeps
     destinations: list[TrafficDestination]  # the one that got the most bytes first
     sent: int  # bytes to the internet

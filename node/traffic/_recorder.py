@@ -25,7 +25,7 @@ logger = logging.getLogger(__name__)
 
 
 class _CounterReading(NamedTuple):
-    """The counters of a network's traffic at one moment."""
+    """One reading of a customer network's traffic counters on a node, in total and for each destination."""
 
     netns: Namespace
     counters: TrafficCounters

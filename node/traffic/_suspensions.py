@@ -20,7 +20,7 @@ logger = logging.getLogger(__name__)
 
 
 class Suspensions:
-    """Closes the networks of suspended apps. Use it only from the agent's thread."""
+    """Cuts a node's suspended apps off from the internet and their tunnels. Use it only from the agent's thread."""
 
     def __init__(self, networks: NetworkManager, firewall: Firewall) -> None:
         self._networks = networks

@@ -38,7 +38,7 @@ _TEXT = "SELECT number, signature, digest, issued, since, json FROM reservation"
 
 
 class ReservationIdentity(NamedTuple):
-    """A reservation's id, customer and creation time, as a server with an outdated database can reuse ids."""
+    """Identifies a reservation on a node by id, customer and creation time, as a restored server can reuse ids."""
 
     reservation_id: int
     tid: int
@@ -57,7 +57,7 @@ class SignedText(NamedTuple):
 
 
 class PinnedKey(NamedTuple):
-    """The key that a node has pinned for a customer."""
+    """The public key that a node has pinned for a customer, to verify orders without trusting the server."""
 
     tid: int
     key: str = ""  # hex; empty before the first verified workload

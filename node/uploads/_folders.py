@@ -49,7 +49,7 @@ def name_index(digest: str, suffix: str = _COMPLETE) -> str:
 class FolderStore:
     """The content-addressed storage on a node for the folders that a customer has uploaded for an app.
 
-    The folders in a code volume. New files get the UID ``_owner``. One thread at a time may add files.
+    New files get the UID ``_owner``. One thread at a time may add files.
     """
 
     _volume: Path

@@ -22,7 +22,7 @@ _MOUNT_TIMEOUT = 60.0  # seconds
 
 @dataclass(frozen=True, slots=True)
 class UploadLoader:
-    """Waits for the images and folders that a customer uploads, and loads them.
+    """Makes a container's start wait for the image and folders that its customer uploads, and then provides them.
 
     Each method runs in the thread of a container's task, and looks only into the code volume of its own app.
     """

@@ -55,7 +55,7 @@ def _name_blob(digest: str) -> str:
 class ImageStore:
     """The content-addressed storage on a node for the container images that a customer has uploaded.
 
-    The images in a folder. New files get the UID ``_owner``. One thread at a time may add files.
+    New files get the UID ``_owner``. One thread at a time may add files.
     """
 
     _folder: Path

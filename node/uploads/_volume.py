@@ -4,7 +4,7 @@ import threading
 import time
 from collections.abc import Collection, Mapping
 
-from ...rules.hosting._uploads import CodeReport
+from ...rules.hosting._uploads import UploadReport
 from ..system._disks import is_pooled
 from ..system._workload import LocalWorkload
 from ._folders import FolderStore
@@ -41,8 +41,8 @@ class CodeVolume:
         """Return whether an image or a folder is complete and undamaged. This reads all of it."""
         return self.store.has_intact(digest) or self.folders.has_intact(digest)
 
-    def build_report(self, signed: Collection[str], arrived: float, now: float) -> CodeReport:
+    def build_report(self, signed: Collection[str], arrived: float, now: float) -> UploadReport:
         """Return its report. The ``signed`` digests have ``arrived`` at some value of `time.monotonic`."""
         images = self.images
         is_idle = not self.uploading.locked() and now - max(arrived, self._refreshed) > _PATIENCE
-        return CodeReport(images, is_stalled=is_idle and any(digest not in images for digest in signed))
+        return UploadReport(images, is_stalled=is_idle and any(digest not in images for digest in signed))

@@ -29,7 +29,7 @@ MAX_EMPTY_FOLDERS = 128
 
 
 class WalOwner(msgspec.Struct, frozen=True):
-    """Which service and file the write-ahead log in a volume belongs to. Stored as JSON: do not rename its fields."""
+    """The service and database file that own a volume's write-ahead log. Stored as JSON: do not rename its fields."""
 
     service: str
     path: str  # of the database in that service
@@ -37,7 +37,7 @@ class WalOwner(msgspec.Struct, frozen=True):
 
 
 class DataLocation(NamedTuple):
-    """Where data lies: a folder in a volume, or on the container's own disk."""
+    """Where the data at a container's path is stored on its node: a folder in a volume, or on its own disk."""
 
     home: str
     folder: str  # "/" for all of it

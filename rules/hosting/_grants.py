@@ -15,7 +15,7 @@ _MAX_LIFETIME = 900  # seconds: ten minutes, and five for clocks that differ
 
 
 class NodeQueryGrant(msgspec.Struct, frozen=True):
-    """A customer's signed request for logs or usage from a node, and who can read the answer."""
+    """A customer's signed request to a node for a container's log and usage, with the key to encrypt the answer to."""
 
     node_id: str
     gwid: str

@@ -14,7 +14,7 @@ _NO_KEY = "is not a WireGuard key, which is 32 bytes as base64 text"
 
 
 class NetworkMember(msgspec.Struct, frozen=True, gc=False):
-    """A container or a kubernetes machine with an address in a network, and the path of that field."""
+    """A container or a kubernetes machine with its IP address in a network, and that field's path for errors."""
 
     path: str
     node_id: str
@@ -25,7 +25,7 @@ class NetworkMember(msgspec.Struct, frozen=True, gc=False):
 
 
 class _Subnet(msgspec.Struct, frozen=True, gc=False):
-    """The subnet of a node, and its position in ``network_resources``."""
+    """A node's subnet in a network that is being validated, and its position in ``network_resources``."""
 
     cidr: Cidr
     position: int

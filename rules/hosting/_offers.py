@@ -30,7 +30,7 @@ _FEATURES_OF_0_17 = _FEATURES_OF_0_9 | {"stop", "mounts", "hostname", "grace", "
 
 
 class Availability(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Which kinds of workloads and orders a node accepts. The default, for nodes without an offer, is everything."""
+    """What a node supports, such as kinds of workloads, and whether it takes orders now. By default, it takes all."""
 
     kinds: tuple[str, ...] = ()  # the kinds of workloads that it runs; empty without an offer
     images: tuple[str, ...] = ()  # the forms of image addresses that it takes, from `IMAGES`

@@ -73,7 +73,7 @@ class ExtraFields(msgspec.Struct, frozen=True):
 
 
 class SharedFolders(msgspec.Struct, frozen=True):
-    """The folders of the customer's own server that a signed reservation shares, and those that it lacks."""
+    """The host folders that an app may mount on the customer's own server, and those it lacks after a move."""
 
     share: tuple[str, ...] = ()  # those that the customer shares; a later mount in one of them is shared, too
     missing_folders: Mapping[str, Mapping[str, str]] = {}  # those left on an earlier server, by service and mount point

@@ -31,14 +31,14 @@ AWAITS_FILES = "waiting for its files, which workloadmanager up uploads"
 """The progress messages of a container."""
 
 CODE_REPORT = "uploaded_code"
-"""The field with the `CodeReport` in the ``data_json`` of the volume's result."""
+"""The field with the `UploadReport` in the ``data_json`` of the volume's result."""
 
 STALLED = '"is_stalled"'
-"""What that JSON contains only while `CodeReport.is_stalled` is true."""
+"""What that JSON contains only while `UploadReport.is_stalled` is true."""
 
 
 class Blob(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    """The configuration or a layer of an image. Layers are uncompressed, so that no compressor changes a digest."""
+    """The OCI descriptor of an uploaded image's configuration or layer. Layers are uncompressed, for stable digests."""
 
     media_type: Literal["application/vnd.oci.image.config.v1+json", "application/vnd.oci.image.layer.v1.tar"]
     digest: Annotated[str, msgspec.Meta(pattern=r"\Asha256:[0-9a-f]{64}\Z")]
@@ -68,7 +68,7 @@ class ImageManifest(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_
         return msgspec.json.encode(self)
 
 
-class CodeReport(msgspec.Struct, frozen=True, omit_defaults=True):
+class UploadReport(msgspec.Struct, frozen=True, omit_defaults=True):
     """A node's report on the volume with an app's uploaded images and folders: which of them are complete."""
 
     images: Mapping[str, int] = {}  # the bytes of each complete image and folder index, by its digest
@@ -78,7 +78,7 @@ class CodeReport(msgspec.Struct, frozen=True, omit_defaults=True):
 class _VolumeData(msgspec.Struct):
     """The parsed ``data_json`` of a node's result for the volume that holds an app's uploads."""
 
-    report: CodeReport = msgspec.field(name=CODE_REPORT)
+    report: UploadReport = msgspec.field(name=CODE_REPORT)
 
 
 def is_uploaded(image: str) -> bool:
@@ -105,7 +105,7 @@ def find_code_volume(workloads: Iterable[WorkloadRef]) -> WorkloadRef | None:
     return None
 
 
-def find_code_report(results: Iterable[Result]) -> CodeReport | None:
+def find_code_report(results: Iterable[Result]) -> UploadReport | None:
     """Return the report among the results of a reservation; None if its node has sent none."""
     for result in results:
         if CODE_REPORT in result.data_json and str(result.state) != "deleted":

@@ -26,7 +26,7 @@ from ._suspending import is_repeated_decision
 from ._tasks import explain_invalid_state, waits_for
 
 _RECORDED = (
-    events.Answered,
+    events.ExtensionSigned,
     events.Retried,
     events.PaymentReturned,
     events.NodeLost,
@@ -96,7 +96,7 @@ def apply(
     if isinstance(event, events.ResultReported):
         event = _limit_result(case, event, settings.maximum_results_bytes)
     latest = now + settings.maximum_duration
-    if isinstance(event, events.Answered) and event.purpose is Purpose.extend and event.until > latest:
+    if isinstance(event, events.ExtensionSigned) and event.purpose is Purpose.extend and event.until > latest:
         raise InputError(f"{moment(event.until)} is too far away: the latest is {moment(latest)}", path="until")
     return _apply_rows(case, row, event, now)
 
@@ -153,7 +153,7 @@ def _is_repeat(case: ReservationState, event: events.ReservationEvent) -> bool:
             return False
         case events.CustomerSigned():
             return bool(case.reservation.customer_signature)
-        case events.Signed():
+        case events.SignatureEvent():
             return event.tid in quorum(case, event.purpose).signed
         case events.OperatorDeleted():
             return state in (NextAction.delete, NextAction.deleted)
@@ -169,13 +169,13 @@ def _is_recorded(case: ReservationState, event: events.ReservationEvent) -> bool
     """Return whether the terms of a reservation already record an event."""
     terms = case.terms
     match event:
-        case events.Answered(Purpose.extend, answer):
+        case events.ExtensionSigned(Purpose.extend, answer):
             if not terms.requests or answer.number != len(terms.requests) or event.until != terms.requests[-1].until:
                 return False
             return answer.tid == case.reservation.customer_tid or answer.tid in quorum(case, Purpose.extend).signed
-        case events.Answered() if is_repeated_answer(case, event):
+        case events.ExtensionSigned() if is_repeated_answer(case, event):
             return True
-        case events.Answered(Purpose.extend_paid | Purpose.decline as purpose, answer):
+        case events.ExtensionSigned(Purpose.extend_paid | Purpose.decline as purpose, answer):
             answers = terms.paid if purpose is Purpose.extend_paid else terms.declined
             return any(earlier.tid == answer.tid and earlier.number == answer.number for earlier in answers)
         case events.Retried():
@@ -219,7 +219,7 @@ def _explain_conflict(case: ReservationState, event: events.ReservationEvent) ->
     return f"is in {case.state.name}, where {what} is not possible; it waits for {waits_for(case)}"
 
 
-_SIGNED: dict[Purpose, Any] = {event.purpose: event for event in events.Signed.__subclasses__()}
+_SIGNED: dict[Purpose, Any] = {event.purpose: event for event in events.SignatureEvent.__subclasses__()}
 _DEPLOYMENT = (Purpose.customer, Purpose.provision, Purpose.farmer)
 _EXTENSION = (Purpose.extend, Purpose.extend_paid)
 _DELETION = (Purpose.delete,)
@@ -263,7 +263,7 @@ def with_signature(case: ReservationState, purpose: Purpose, tid: int, now: int,
     elif purpose is Purpose.customer or (purpose in _EXTENSION and not requests):
         raise PermissionDenied(f"threebot {tid} cannot sign this for reservation {case.reservation.id}", path="as")
     answer = Approval(tid, number, signature, now)
-    event = _SIGNED[purpose](tid, answer) if purpose in _SIGNED else events.Answered(purpose, answer, until)
+    event = _SIGNED[purpose](tid, answer) if purpose in _SIGNED else events.ExtensionSigned(purpose, answer, until)
     return apply(case, event, now).case
 
 

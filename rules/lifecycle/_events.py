@@ -20,7 +20,7 @@ class ReservationEvent(msgspec.Struct, frozen=True):
 
 
 class Registered(ReservationEvent, frozen=True):
-    """The first event of a reservation.
+    """The event that a reservation was registered, which is the first in its state machine.
 
     A checked reservation was registered, with or without its customer's signature. Only `open_case` creates it.
     """
@@ -36,8 +36,8 @@ class CustomerSigned(ReservationEvent, frozen=True):
     signature: str
 
 
-class Signed(ReservationEvent, frozen=True):
-    """The base of the events in which a user signs for one purpose; the reservation keeps ``entry``."""
+class SignatureEvent(ReservationEvent, frozen=True):
+    """The base of the events in which a user signs a reservation; ``entry`` is the signature that is stored."""
 
     purpose: ClassVar[Purpose]
     tid: int
@@ -49,31 +49,31 @@ class Signed(ReservationEvent, frozen=True):
         return Approval(self.tid, 0, self.entry.signature, self.entry.epoch)
 
 
-class ProvisionSigned(Signed, frozen=True):
+class ProvisionSigned(SignatureEvent, frozen=True):
     """The event that a co-signer has signed for the provisioning of a reservation."""
 
     name = "sign_provision"
     purpose = Purpose.provision
 
 
-class FarmerSigned(Signed, frozen=True):
+class FarmerSigned(SignatureEvent, frozen=True):
     """The event that a farmer has signed a reservation, to confirm its payment."""
 
     name = "sign_farmer"
     purpose = Purpose.farmer
 
 
-class DeleteSigned(Signed, frozen=True):
+class DeleteSigned(SignatureEvent, frozen=True):
     """The event that a user has signed for the deletion of a reservation."""
 
     name = "sign_delete"
     purpose = Purpose.delete
 
 
-class Answered(ReservationEvent, frozen=True):
-    """The event for a signature about the extension of a reservation.
+class ExtensionSigned(ReservationEvent, frozen=True):
+    """The event that a user has signed to request, approve, confirm or decline an extension, or to allow renewals.
 
-    A user requested, approved, confirmed or declined an extension. Number 0 declines the reservation itself.
+    Number 0 declines the reservation itself.
     """
 
     purpose: Purpose  # ``extend``, ``extend-paid`` or ``decline``; ``renew`` for a standing signature
@@ -86,7 +86,7 @@ class Answered(ReservationEvent, frozen=True):
         return f"sign_{self.purpose.name}"
 
 
-class RenewalRequested(Answered, frozen=True):
+class RenewalRequested(ExtensionSigned, frozen=True):
     """The event that the server requests a reservation's extension, with the customer's standing signature."""
 
     name = "renewal"
@@ -122,7 +122,7 @@ class Accepted(ReservationEvent, frozen=True):
 
 
 class CreditDrawn(Accepted, frozen=True):
-    """The event that a prepaid balance pays for what ran on credit. Its acceptance replaces the earlier one."""
+    """The event that a prepaid balance pays for what a farmer let run on credit; it replaces that acceptance."""
 
     revision: int  # that added the capacity; 0 for the reservation itself, and for an extension
 
@@ -201,7 +201,7 @@ class OperatorDeleted(ReservationEvent, frozen=True):
 
 
 class Reported(ReservationEvent, frozen=True):
-    """The base of the events in which a node reports on a workload; the reservation keeps ``result``."""
+    """The base of the events in which a node reports on a workload; ``result`` is stored in the reservation."""
 
     workload_id: int
     node_id: str
@@ -233,7 +233,7 @@ class DeadlinePassed(ReservationEvent, frozen=True):
 
 
 class ClockConfirmed(ReservationEvent, frozen=True):
-    """The event that the operator confirmed the clock after an outage; deadline time skips ``gap`` seconds."""
+    """The event that the operator confirmed the server's clock after an outage; deadlines catch up ``gap`` seconds."""
 
     name = "clock_confirm"
     gap: int
@@ -248,7 +248,7 @@ def compute_price_time(event: ReservationEvent, now: int, lag: int) -> int:
     match event:
         case Accepted():
             clock = event.acceptance.epoch
-        case Signed() | RevisionAnswered():
+        case SignatureEvent() | RevisionAnswered():
             clock = event.answer.epoch
         case _:
             clock = now + lag

@@ -53,7 +53,7 @@ def _list_data_farmers(case: ReservationState) -> list[int]:
 
 
 def has_time_expired(case: ReservationState, _event: object, now: int) -> bool:
-    """`expiration_reservation` or a farmer's extended end has come; three days later if an extension awaits her."""
+    """`expiration_reservation` or a farmer's extended end has come; 3 days later if an extension awaits the farmer."""
     return bool(_list_due_deletions(case, now) or _list_due_suspensions(case, now))
 
 

@@ -18,7 +18,7 @@ from ._refusals import check_signer, make_conflict
 # Conditions
 
 
-def is_requested(case: ReservationState, event: events.Answered, now: int) -> bool:
+def is_requested(case: ReservationState, event: events.ExtensionSigned, now: int) -> bool:
     """The customer requests an extension, and has not signed the deletion."""
     if event.answer.number != len(case.terms.requests) + 1:
         return False
@@ -60,7 +60,7 @@ def _refuse_barred_request(case: ReservationState, until: int) -> None:
         raise Conflict(message, next_step=f"move {number} --node NODE")
 
 
-def is_approved(case: ReservationState, event: events.Answered, _now: int) -> bool:
+def is_approved(case: ReservationState, event: events.ExtensionSigned, _now: int) -> bool:
     """A co-signer approves the latest extension, and has not signed the deletion."""
     requests = case.terms.requests
     if event.answer.number != len(requests):
@@ -71,7 +71,7 @@ def is_approved(case: ReservationState, event: events.Answered, _now: int) -> bo
     return True
 
 
-def is_paid(case: ReservationState, event: events.Answered, _now: int) -> bool:
+def is_paid(case: ReservationState, event: events.ExtensionSigned, _now: int) -> bool:
     """Enough co-signers approved, and a farmer confirms the payment."""
     check_signer(case, event)
     _refuse_barred_payment(case, event)
@@ -83,7 +83,7 @@ def is_paid(case: ReservationState, event: events.Answered, _now: int) -> bool:
     return True
 
 
-def _refuse_barred_payment(case: ReservationState, event: events.Answered) -> None:
+def _refuse_barred_payment(case: ReservationState, event: events.ExtensionSigned) -> None:
     """Refuse to confirm an extension that cannot count now, but would if its farmer changed her mind."""
     farmer = event.answer.tid
     is_open = event.answer.number == len(case.terms.requests) and case.end_of(farmer) < event.until
@@ -93,7 +93,7 @@ def _refuse_barred_payment(case: ReservationState, event: events.Answered) -> No
         raise make_conflict(case, f"cannot be extended, as {reason}; {advice}")
 
 
-def is_declined(case: ReservationState, event: events.Answered, _now: int) -> bool:
+def is_declined(case: ReservationState, event: events.ExtensionSigned, _now: int) -> bool:
     """A farmer declines the latest extension, and has not confirmed its payment."""
     check_signer(case, event)
     return _is_asked(case, event.answer)
@@ -136,7 +136,7 @@ def _has_grown(case: ReservationState) -> bool:
 # Effects
 
 
-def record_request(case: ReservationState, event: events.Answered, _now: int) -> Transition:
+def record_request(case: ReservationState, event: events.ExtensionSigned, _now: int) -> Transition:
     """Record the request; drop the answers to earlier ones, and a waiting revision that adds capacity."""
     answer = event.answer
     lost = tuple(sorted(case.lost_nodes()))
@@ -149,12 +149,12 @@ def record_request(case: ReservationState, event: events.Answered, _now: int) ->
     return Transition(after)
 
 
-def count_approval(case: ReservationState, event: events.Answered, _now: int) -> Transition:
+def count_approval(case: ReservationState, event: events.ExtensionSigned, _now: int) -> Transition:
     """Count the signature."""
     return Transition(case.with_terms(approvals=(*case.terms.approvals, event.answer)))
 
 
-def move_end(case: ReservationState, event: events.Answered, _now: int) -> Transition:
+def move_end(case: ReservationState, event: events.ExtensionSigned, _now: int) -> Transition:
     """Apply the new end to the farmer's nodes, and release the spare capacity there; queue a lapsed gateway again."""
     paid = case.with_terms(paid=(*case.terms.paid, event.answer))
     return Transition(apply_extension(paid, event.answer.tid), enqueue=list_lapsed_rows(case, event.answer.tid))

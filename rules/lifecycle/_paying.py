@@ -31,19 +31,19 @@ def is_credit_drawn(_case: ReservationState, event: events.Accepted, _now: int) 
     return isinstance(event, events.CreditDrawn)
 
 
-def is_credit_payment(case: ReservationState, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
+def is_credit_payment(case: ReservationState, event: events.ExtensionSigned | events.FarmerSigned, _now: int) -> bool:
     """A farmer confirms a payment for what a rule started on credit."""
     accepted = [(acceptance.tid, acceptance.number) for acceptance in case.terms.accepted]
     return (event.answer.tid, event.answer.number) in accepted and quorum(case, Purpose.farmer).reached
 
 
-def is_late_payment(case: ReservationState, event: events.Answered | events.FarmerSigned, _now: int) -> bool:
+def is_late_payment(case: ReservationState, event: events.ExtensionSigned | events.FarmerSigned, _now: int) -> bool:
     """A farmer confirms a payment that no longer counts."""
     check_signer(case, event)
     return True
 
 
-def is_declined(case: ReservationState, event: events.Answered | events.RevisionAnswered, _now: int) -> bool:
+def is_declined(case: ReservationState, event: events.ExtensionSigned | events.RevisionAnswered, _now: int) -> bool:
     """A farmer declines the reservation."""
     check_signer(case, event)
     return event.answer.number == 0
@@ -100,7 +100,7 @@ def draw_credit(case: ReservationState, event: events.CreditDrawn, _now: int) ->
     return Transition(add_default_renewal(case.with_terms(accepted=replace(case.terms.accepted)), new))
 
 
-def settle_credit(case: ReservationState, event: events.Answered | events.FarmerSigned, _now: int) -> Transition:
+def settle_credit(case: ReservationState, event: events.ExtensionSigned | events.FarmerSigned, _now: int) -> Transition:
     """Record the payment, less what would be refunded."""
     if isinstance(event, events.FarmerSigned):
         signatures = [*case.reservation.signatures_farmer, with_fields(event.entry, tid=event.tid)]
@@ -110,12 +110,14 @@ def settle_credit(case: ReservationState, event: events.Answered | events.Farmer
     return Transition(waive_refund(paid, event.answer.tid, event.answer.number))
 
 
-def record_late_payment(case: ReservationState, event: events.Answered | events.FarmerSigned, _now: int) -> Transition:
+def record_late_payment(
+    case: ReservationState, event: events.ExtensionSigned | events.FarmerSigned, _now: int
+) -> Transition:
     """Record the payment, which has to be refunded."""
     return Transition(case.with_terms(paid=(*case.terms.paid, with_fields(event.answer, is_late=True))))
 
 
-def record_decline(case: ReservationState, event: events.Answered, _now: int) -> Transition:
+def record_decline(case: ReservationState, event: events.ExtensionSigned, _now: int) -> Transition:
     """Record that the farmer declined, and why."""
     return Transition(case.with_terms(declined=(*case.terms.declined, event.answer)))
 

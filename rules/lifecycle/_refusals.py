@@ -10,7 +10,7 @@ from . import _events as events
 
 def check_signer(
     case: ReservationState,
-    event: events.Signed | events.Answered | events.RevisionAnswered,
+    event: events.SignatureEvent | events.ExtensionSigned | events.RevisionAnswered,
     allowed: tuple[int, ...] = (),
 ) -> None:
     """Refuse a signer who is not ``allowed`` (by default, not listed), or who extends after signing the deletion."""

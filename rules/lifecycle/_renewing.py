@@ -266,7 +266,7 @@ def _add_approvals(case: ReservationState, epoch: int) -> ReservationState:
     return case.with_terms(approvals=(*case.terms.approvals, *approvals))
 
 
-def is_repeated_answer(case: ReservationState, event: events.Answered) -> bool:
+def is_repeated_answer(case: ReservationState, event: events.ExtensionSigned) -> bool:
     """Return whether a standing signature, or a farmer's decline of renewals, is recorded already."""
     answer = event.answer
     if event.purpose is Purpose.decline:
@@ -280,7 +280,7 @@ def is_repeated_answer(case: ReservationState, event: events.Answered) -> bool:
 # Conditions
 
 
-def is_consent(case: ReservationState, event: events.Answered, _now: int) -> bool:
+def is_consent(case: ReservationState, event: events.ExtensionSigned, _now: int) -> bool:
     """The customer or a co-signer agrees to renewals, or withdraws that, with a higher number than before."""
     check_signer(case, event)
     tid = event.answer.tid
@@ -292,7 +292,7 @@ def is_consent(case: ReservationState, event: events.Answered, _now: int) -> boo
     return True
 
 
-def is_declined(case: ReservationState, event: events.Answered, _now: int) -> bool:
+def is_declined(case: ReservationState, event: events.ExtensionSigned, _now: int) -> bool:
     """A farmer declines the renewals that the customer has agreed to."""
     check_signer(case, event)
     return is_renewing(case) and event.answer.number == len(case.terms.requests)
@@ -301,7 +301,7 @@ def is_declined(case: ReservationState, event: events.Answered, _now: int) -> bo
 # Effects
 
 
-def record_consent(case: ReservationState, event: events.Answered, now: int) -> Transition:
+def record_consent(case: ReservationState, event: events.ExtensionSigned, now: int) -> Transition:
     """Record the signature; it also approves or withdraws a renewal that waits."""
     answer = event.answer
     consents = {**get_renewal(case).consents, answer.tid: RenewalConsent(answer.number, event.until, answer.signature)}
@@ -328,7 +328,7 @@ def record_renewal(case: ReservationState, event: events.RenewalRequested, now: 
     return Transition(_add_approvals(_with_renewal(after, request=number, renewed_end=end), event.answer.epoch))
 
 
-def record_decline(case: ReservationState, event: events.Answered, now: int) -> Transition:
+def record_decline(case: ReservationState, event: events.ExtensionSigned, now: int) -> Transition:
     """Record that, and why; it also declines an extension that waits for the farmer."""
     answer = event.answer
     if is_extension_declined(case, event, now):

@@ -85,7 +85,7 @@ def is_paid_later(case: ReservationState, event: events.RevisionAnswered, _now: 
     return True
 
 
-def is_declined(case: ReservationState, event: events.Answered | events.RevisionAnswered, _now: int) -> bool:
+def is_declined(case: ReservationState, event: events.ExtensionSigned | events.RevisionAnswered, _now: int) -> bool:
     """A farmer declines the capacity that the waiting revision adds."""
     if not isinstance(event, events.RevisionAnswered):
         return False

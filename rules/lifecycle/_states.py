@@ -58,7 +58,7 @@ def is_operator_decision(_case: ReservationState, _event: object, _now: int) -> 
     return True
 
 
-def is_listed_signer(case: ReservationState, event: events.Signed, _now: int) -> bool:
+def is_listed_signer(case: ReservationState, event: events.SignatureEvent, _now: int) -> bool:
     """The signer is listed."""
     reservation = case.reservation
     if event.purpose is Purpose.provision and not reservation.data_reservation.signing_request_provision.signers:
@@ -168,7 +168,7 @@ def record_signature(case: ReservationState, event: events.CustomerSigned, _now:
     return Transition(case.with_reservation(with_fields(case.reservation, customer_signature=event.signature)))
 
 
-def count_signature(case: ReservationState, event: events.Signed, _now: int) -> Transition:
+def count_signature(case: ReservationState, event: events.SignatureEvent, _now: int) -> Transition:
     """Count the signature."""
     field = "signatures_" + event.purpose
     entries = [*getattr(case.reservation, field), with_fields(event.entry, tid=event.tid)]

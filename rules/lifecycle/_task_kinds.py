@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Final, Literal, NamedTuple, Self
 
 
-class FreeWords(NamedTuple):
+class FreeTaskWording(NamedTuple):
     """The display texts for a farmer's to-do about a reservation that costs nothing."""
 
     action: str
@@ -15,7 +15,7 @@ class FreeWords(NamedTuple):
 
 
 class TaskKind(NamedTuple):
-    """One kind of thing that a person or a node has to do."""
+    """A kind of to-do for a customer, signer, farmer or node, with its wording in lists, pages and notifications."""
 
     owner: Literal["customer", "signer", "farmer", "node"]
     action: str  # follows "has to" on the command line
@@ -28,7 +28,7 @@ class TaskKind(NamedTuple):
     icon: str = "node"
     is_about_nodes: bool = False  # otherwise it is about reservations
     notifies: Literal["", "waits", "fails", "ends"] = "waits"  # its category in a user's preferences
-    free: FreeWords | None = None
+    free: FreeTaskWording | None = None
 
     @property
     def is_about_money(self) -> bool:
@@ -76,7 +76,7 @@ TASK_KINDS: Final[Mapping[str, TaskKind]] = {
         several="has to confirm {} payments",
         button="Confirm…",
         icon="pay",
-        free=FreeWords(
+        free=FreeTaskWording(
             "accept what is free",
             "Accept the order of {customer}",
             "has to accept a free order",
@@ -103,7 +103,7 @@ TASK_KINDS: Final[Mapping[str, TaskKind]] = {
         several="has to confirm the payment of {} extensions",
         button="Confirm…",
         icon="pay",
-        free=FreeWords(
+        free=FreeTaskWording(
             "accept a free extension",
             "Accept that {customer} uses it longer",
             "has to accept a free extension",
@@ -128,7 +128,7 @@ TASK_KINDS: Final[Mapping[str, TaskKind]] = {
         several="has to confirm {} payments for more resources",
         button="Confirm…",
         icon="pay",
-        free=FreeWords(
+        free=FreeTaskWording(
             "accept more capacity, which is free",
             "Accept that {customer} uses more capacity",
             "has to accept a free change",

@@ -30,7 +30,7 @@ _LAST_PART = 10
 _PAID = (Purpose.farmer, Purpose.extend_paid, Purpose.change_paid)
 
 
-class Task(msgspec.Struct, frozen=True):
+class ToDo(msgspec.Struct, frozen=True):
     """A to-do: the next action of a person or a node on a reservation."""
 
     who: str  # the threebot id of a person, or the id of a node
@@ -52,14 +52,14 @@ class Task(msgspec.Struct, frozen=True):
 
 def tasks_of(
     case: ReservationState, since: Callable[[], int] = lambda: 0, *, now: int = 0, is_replaced: bool = False
-) -> tuple[Task, ...]:
+) -> tuple[ToDo, ...]:
     """Return who has to act next on a reservation, including everyone who can still sign.
 
     With ``now``, the customer of a reservation that ends soon, or whose backup is overdue, has a task, too.
     Nobody is asked to extend one that ``is_replaced``.
 
     ``since`` returns when the reservation entered its state, in Unix time. It is called only if needed, and
-    only for `Task.urgent_from`.
+    only for `ToDo.urgent_from`.
     """
     if case.state in SIGNING:
         return tuple(_list_signing_tasks(case))
@@ -67,36 +67,36 @@ def tasks_of(
     tasks = _list_node_tasks(case, since)
     if case.state is NextAction.deploy:
         if not case.has_expired and (case.failed() or reverted(case)):
-            tasks.append(Task(customer, "look", until=0, urgent_from=0))
+            tasks.append(ToDo(customer, "look", until=0, urgent_from=0))
         if needs_upload(case):
-            tasks.append(Task(customer, "upload", until=0, urgent_from=0))
+            tasks.append(ToDo(customer, "upload", until=0, urgent_from=0))
         if full_volumes(case):
-            tasks.append(Task(customer, "free_space", until=0, urgent_from=0))
+            tasks.append(ToDo(customer, "free_space", until=0, urgent_from=0))
         if list_taken_ports(case):
-            tasks.append(Task(customer, "free_port", until=0, urgent_from=0))
+            tasks.append(ToDo(customer, "free_port", until=0, urgent_from=0))
         if ends := list_ending_certificates(case):
-            tasks.append(Task(customer, "check_certificate", until=min(ends.values()), urgent_from=0))
+            tasks.append(ToDo(customer, "check_certificate", until=min(ends.values()), urgent_from=0))
         tasks += _list_signing_tasks(case)
         if not is_replaced and not has_only_gateways_left(case):
             tasks += _list_end_tasks(case, now)
         tasks += _list_backup_tasks(case, now)
     for refund in refunds_of(case):
-        tasks.append(Task(customer, "payment_returned", until=0, urgent_from=0))
-        tasks.append(Task(str(refund.farmer_tid), "refund", until=0, urgent_from=0))
+        tasks.append(ToDo(customer, "payment_returned", until=0, urgent_from=0))
+        tasks.append(ToDo(str(refund.farmer_tid), "refund", until=0, urgent_from=0))
     return tuple(dict.fromkeys(tasks))
 
 
-def ends_soon(customer_tid: int, epoch: int, end: int) -> Task:
+def ends_soon(customer_tid: int, epoch: int, end: int) -> ToDo:
     """Return the customer's task before a running reservation ends: extend it, or copy its data."""
     begins = end - min(_LAST_DAYS, max(end - epoch, 0) // _LAST_PART)
-    return Task(str(customer_tid), "end", end, end - _URGENT_WITHIN, begins=begins)
+    return ToDo(str(customer_tid), "end", end, end - _URGENT_WITHIN, begins=begins)
 
 
-def _list_end_tasks(case: ReservationState, now: int) -> list[Task]:
+def _list_end_tasks(case: ReservationState, now: int) -> list[ToDo]:
     """Return the customer's task if a reservation ends soon, or is in its grace period."""
     customer_tid = case.reservation.customer_tid
     if list_expired_farmers(case) or is_wholly_suspended(case):
-        return [Task(str(customer_tid), "end", until=next_loss(case), urgent_from=0)]
+        return [ToDo(str(customer_tid), "end", until=next_loss(case), urgent_from=0)]
     if is_renewal_planned(case):
         return []
     end = case.ends if case.terms.suspended else next_stop(case)  # no extension helps a suspended part
@@ -104,21 +104,21 @@ def _list_end_tasks(case: ReservationState, now: int) -> list[Task]:
     return [ending] if ending.begins <= now else []
 
 
-def _list_backup_tasks(case: ReservationState, now: int) -> list[Task]:
+def _list_backup_tasks(case: ReservationState, now: int) -> list[ToDo]:
     """Return the customer's tasks if her backups are damaged or overdue, or are about to fail."""
     customer = str(case.reservation.customer_tid)
     tasks = []
     overdue = compute_overdue_time(case)
     if is_repository_damaged(case):
-        tasks.append(Task(customer, "check_backups", until=0, urgent_from=0))
+        tasks.append(ToDo(customer, "check_backups", until=0, urgent_from=0))
     elif 0 < overdue <= now:
-        tasks.append(Task(customer, "check_backups", until=0, urgent_from=overdue, begins=overdue))
+        tasks.append(ToDo(customer, "check_backups", until=0, urgent_from=overdue, begins=overdue))
     if describe_long_pause(case):
-        tasks.append(Task(customer, "allow_pause", until=0, urgent_from=0))
+        tasks.append(ToDo(customer, "allow_pause", until=0, urgent_from=0))
     return tasks
 
 
-def _list_node_tasks(case: ReservationState, since: Callable[[], int]) -> list[Task]:
+def _list_node_tasks(case: ReservationState, since: Callable[[], int]) -> list[ToDo]:
     """Return the tasks of the nodes that still have to run or delete a workload. ``since`` is as in `tasks_of`."""
     pending = []
     for placement, result in case.reports():
@@ -130,12 +130,12 @@ def _list_node_tasks(case: ReservationState, since: Callable[[], int]) -> list[T
     urgent_from = since() + _REPORT_TIMEOUT
     total = len(case.placements)
     return [
-        Task(node_id, call, until=0, urgent_from=urgent_from, done=total - len(pending), needed=total)
+        ToDo(node_id, call, until=0, urgent_from=urgent_from, done=total - len(pending), needed=total)
         for node_id, call in dict.fromkeys(pending)
     ]
 
 
-def _list_signing_tasks(case: ReservationState) -> list[Task]:
+def _list_signing_tasks(case: ReservationState) -> list[ToDo]:
     """Return the tasks of those who have to sign the reservation, an extension or a revision."""
     return [task for purpose in _list_asked_purposes(case) for task in _list_quorum_tasks(case, purpose)]
 
@@ -152,7 +152,7 @@ def _list_asked_purposes(case: ReservationState) -> list[Purpose]:
     return purposes
 
 
-def _list_quorum_tasks(case: ReservationState, purpose: Purpose) -> list[Task]:
+def _list_quorum_tasks(case: ReservationState, purpose: Purpose) -> list[ToDo]:
     """Return a task for each person whose signature for a purpose is missing."""
     counted = quorum(case, purpose)
     until = next_stop(case)
@@ -160,7 +160,7 @@ def _list_quorum_tasks(case: ReservationState, purpose: Purpose) -> list[Task]:
     done = len(counted.signed)
     free = [tid for tid in counted.missing if purpose in _PAID and is_free(case, tid)]
     return [
-        Task(str(tid), does, until, until - _URGENT_WITHIN, done, counted.needed, is_free=tid in free)
+        ToDo(str(tid), does, until, until - _URGENT_WITHIN, done, counted.needed, is_free=tid in free)
         for tid in counted.missing
     ]
 

@@ -11,7 +11,7 @@ from ._payments import Payment, build_payment
 
 
 class Posting(NamedTuple):
-    """An amount that counts for the earnings of a farm. It does not depend on the present time."""
+    """An entry in the ledger of a farm's earnings: an amount at a time. It does not depend on the present time."""
 
     farm_id: int
     farmer_tid: int

@@ -9,7 +9,7 @@ from ._refunds import format_amount, split_bill
 
 
 class Payment(msgspec.Struct, frozen=True, kw_only=True):
-    """What a reservation, an extension or added capacity costs at one farm.
+    """A payment to one farm for a reservation, an extension or added capacity, as the reservation's status shows it.
 
     Amounts are decimal numbers; empty where there is no price. Once it is paid, ``ran``, ``remaining``, ``forfeited``,
     ``owed`` and ``returned`` add up to ``amount``.

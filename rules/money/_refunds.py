@@ -48,7 +48,7 @@ class BillSplit(NamedTuple):
 
 
 class _Weights(NamedTuple):
-    """The parts of a bill that have not run, each as the sum of rate times seconds over its nodes."""
+    """The weights that split a bill's unused time into owed, forfeited and remaining: rate times seconds, summed."""
 
     owed: int
     forfeited: int

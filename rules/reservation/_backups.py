@@ -66,14 +66,14 @@ class Snapshot(msgspec.Struct, frozen=True, omit_defaults=True):
     kept: dict[str, dict[str, int]] = {}  # the MiB in each kept folder, by service and path
 
 
-class _Marked(Protocol):
-    """A mixin that reads from the tags of a snapshot whether it has what a failed update wrote."""
+class _FailedUpdateTag(Protocol):
+    """A mixin that reads from a backup snapshot's tags whether it holds data that a failed app update wrote."""
 
     @property
     def failed_update(self) -> int: ...
 
 
-def find_last_sound[AnySnapshot: _Marked](snapshots: Sequence[AnySnapshot]) -> AnySnapshot | None:
+def find_last_sound[AnySnapshot: _FailedUpdateTag](snapshots: Sequence[AnySnapshot]) -> AnySnapshot | None:
     """Return the last of some snapshots whose data no failed update has touched."""
     return next((snapshot for snapshot in reversed(snapshots) if not snapshot.failed_update), None)
 

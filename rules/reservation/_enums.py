@@ -31,7 +31,7 @@ class ResultState(IntEnum):
 
 
 class WorkloadKind(IntEnum):
-    """The kind of a workload (zdb, container, volume, network or kubernetes), numbered as in its envelope."""
+    """The kind of a workload (zdb, container, volume, network or kubernetes), numbered as nodes receive it."""
 
     zdb = 0
     container = 1
@@ -41,7 +41,7 @@ class WorkloadKind(IntEnum):
 
 
 class Purpose(StrEnum):
-    """What a signature is for (``docs/reference/signatures.md``)."""
+    """What a user's signature on a reservation is for, such as delete or extend (``docs/reference/signatures.md``)."""
 
     customer = "customer"
     provision = "provision"

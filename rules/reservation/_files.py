@@ -6,7 +6,7 @@ from typing import Annotated, NamedTuple
 
 import msgspec
 
-from ._options import File
+from ._options import EmbeddedFile
 
 MAX_PROJECT_FILES = 100_000  # in the mounted folders of a project, with the folders among them
 MAX_PROJECT_BYTES = 4 * 2**30
@@ -23,7 +23,7 @@ class FileVersion(NamedTuple):
 
 
 class FolderIndex(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The files of a folder, by their paths in it. A single file has the path `SINGLE_FILE`."""
+    """The index of a folder that a customer uploads: its files by path. A single file has the path `SINGLE_FILE`."""
 
     salt: str  # so that no reader of the signed digest can guess a password in a file
     files: dict[str, FileVersion]
@@ -51,7 +51,7 @@ class FileHash:
         return self._hash.hexdigest()[:32]
 
 
-def describe_file(file: File) -> FileVersion:
+def describe_file(file: EmbeddedFile) -> FileVersion:
     """Return the version of a file whose content is in memory."""
     hashed = FileHash(file.mode)
     hashed.update(file.content)

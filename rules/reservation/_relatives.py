@@ -12,7 +12,7 @@ _STORE_SCHEME = "rest:https://"
 
 
 class RelatedReservations(NamedTuple):
-    """The deployed reservations tied to one by backups: its backup store, the apps it backs up, its successor."""
+    """The deployed reservations that backups tie to a given one: its backup store, the apps in it, its successor."""
 
     store: ReservationState | None = None  # where an app sends its backups
     apps: tuple[ReservationState, ...] = ()  # whose backups a store keeps

@@ -29,21 +29,21 @@ class FolderTransfer(NamedTuple):
 
 
 class _Mount(msgspec.Struct):
-    """A volume's mount in a signed text, with only the fields that backups need."""
+    """A volume's mount in a reservation's signed JSON, with only the fields that backups need."""
 
     volume_id: str
     mountpoint: str
 
 
 class _Container(msgspec.Struct):
-    """A container in a signed text, with only the fields that backups need."""
+    """A container in a reservation's signed JSON, with only the fields that backups need."""
 
     workload_id: int
     volumes: list[_Mount] | None = None
 
 
 class _Options(msgspec.Struct):
-    """The options of a workload in a signed text, with only the fields that backups need."""
+    """The options of a workload in a reservation's signed JSON, with only the fields that backups need."""
 
     workload_id: int = 0
     name: str = ""

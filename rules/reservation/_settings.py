@@ -8,7 +8,7 @@ from ...errors import InputError, Problem
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The limits and choices that the rules of reservations follow."""
+    """The operator's settings for the rules of reservations, such as size limits and whether to allow overbooking."""
 
     maximum_duration: int = 10 * 365 * 24 * 3600  # seconds from now to the latest ``expiration_reservation``
     maximum_workloads: int = 512  # of a reservation

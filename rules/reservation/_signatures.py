@@ -209,7 +209,7 @@ _ESCAPES = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u20
 
 
 class SignedReport(msgspec.Struct, frozen=True):
-    """What a node signed about a workload.
+    """The fields of a node's result for a workload that its signature covers, with that signature, to verify it.
 
     ``data_json`` is the raw text that was sent: parsing and dumping it changes the bytes. ``signature`` is from
     `signature_bytes`; None if there is none.

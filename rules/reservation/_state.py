@@ -36,7 +36,7 @@ QueueRow = tuple[str, int]
 
 
 class Placement(NamedTuple):
-    """One workload on one node; a network has one placement per network resource."""
+    """The assignment of one workload to one node. A network has one for each node that it spans."""
 
     workload_id: int  # the id within the reservation, 1 or more
     kind: int  # the number of its `WorkloadKind`

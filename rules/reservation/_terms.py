@@ -26,7 +26,7 @@ class Price(msgspec.Struct, frozen=True, array_like=True):
 
 
 class NodeCharge(msgspec.Struct, frozen=True, array_like=True):
-    """Capacity and public names on one node, and their price."""
+    """What a reservation is charged for on one node: its capacity and its domain names, with their monthly prices."""
 
     resources: Amounts
     farm_id: int = 0  # 0 if it has no price
@@ -63,7 +63,7 @@ class ExtensionRequest(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Approval(msgspec.Struct, frozen=True, array_like=True):
-    """A signature for an extension, a revision, or (number 0) the reservation itself."""
+    """A stored signature that approves, confirms or declines an extension, a revision or (number 0) a reservation."""
 
     tid: int
     number: int  # of the request
@@ -83,7 +83,7 @@ class AutoAcceptance(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Repayment(msgspec.Struct, frozen=True, array_like=True):
-    """A part of a payment that was refunded, or written off before it was paid."""
+    """A part of a reservation's price that a farmer refunded to the customer, or wrote off before it was paid."""
 
     tid: int  # of the farmer
     number: int  # of the extension; 0 for the reservation itself
@@ -94,7 +94,7 @@ class Repayment(msgspec.Struct, frozen=True, array_like=True):
 
 
 class CapacityIncrease(msgspec.Struct, frozen=True, array_like=True):
-    """The capacity that a revision adds to what farmers have confirmed."""
+    """The capacity that a reservation's revision adds to what farmers have confirmed, with its price and payments."""
 
     revision: int
     begins: int  # from when its prices count
@@ -130,7 +130,7 @@ class NodePause(msgspec.Struct, frozen=True, array_like=True):
 
 
 class WorkloadVersion(NamedTuple):
-    """The revision that last changed a workload on a node."""
+    """The version of a workload on a node: the revision that last changed it, and whether the node has reported."""
 
     number: int
     since: int  # a time that rises with each revision; a result has to repeat it
@@ -138,7 +138,7 @@ class WorkloadVersion(NamedTuple):
 
 
 class RevisionSummary(msgspec.Struct, frozen=True, array_like=True):
-    """What revisions have changed about a reservation. The original is revision 1."""
+    """A reservation's record of its revisions: which is in effect, and what they changed. The original is number 1."""
 
     digest: str  # of the current revision's text
     last_id: int  # the highest id that a workload has had
@@ -174,14 +174,15 @@ class Renewal(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ProgressPhase(NamedTuple):
-    """The phase and the running revision that a node has sent with its progress message for a workload."""
+    """The fields that a node has sent beside its progress message for a workload that is not running yet."""
 
     phase: str = ""
     running_revision: int = 0
+    pull: tuple[str, float, float] | None = None  # the image, and how many of how many MiB are downloaded
 
 
 class Terms(msgspec.Struct, frozen=True, array_like=True):
-    """What has changed about a reservation since its registration: prices, extensions, suspensions, revisions."""
+    """What is agreed about a reservation beside its signed JSON: prices, extensions, suspensions and revisions."""
 
     owners: Mapping[str, int] = {}  # the farmer of each node, if there are several farmers
     prices: tuple[Price, ...] = ()

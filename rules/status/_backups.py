@@ -14,7 +14,7 @@ _JUST_NOW = 120  # seconds
 
 
 class BackupStatus(msgspec.Struct, frozen=True):
-    """The state of an app's backups, as the field ``backup`` of a status; see ``models/_replies.toml``."""
+    """The state of an app's backups in API replies, such as its snapshots and failures (``models/_replies.toml``)."""
 
     workload_id: str = ""
     repository: str = ""

@@ -22,7 +22,7 @@ class PublicName(NamedTuple):
 
 
 class OpenPort(NamedTuple):
-    """A port of a node that leads to a service, or a range of them."""
+    """A public TCP or UDP port of a node, or a range of them, that is forwarded to a service of an app."""
 
     workload: _Workload
     number: str  # as 222, or 7000-7099/udp
@@ -40,7 +40,7 @@ class OpenPort(NamedTuple):
 
 
 class WorkloadAddress(NamedTuple):
-    """A running workload, with a URL or an IP address at which it answers, as `answers_at` writes it."""
+    """A running workload, with the URL or IP address at which it answers, for showing where an app is reachable."""
 
     workload: _Workload
     text: str

@@ -1,10 +1,11 @@
-"""The phase and the running revision of a workload (``docs/reference/lists.md``), and the damage of its backups.
+"""What a node's report says of a workload: its phase, its running revision, and why it or its backups have failed.
 
-The stored results of nodes up to 0.20 have no such fields. For those, this module derives them from the words of a
-message. No other module does that.
+The stored results of earlier releases lack some of these fields. For those, this module derives them from the words of
+a message. No other module does that.
 """
 
 import re
+import shlex
 
 from ...models.documents import Result
 from ..hosting._uploads import AWAITS_UPLOAD
@@ -14,14 +15,16 @@ from ..reservation._terms import ProgressPhase
 
 LATE = "it is late: "
 RESTARTING = "its node is starting it again"
-NOT_HEALTHY = "its health check did not pass in"
+NOT_HEALTHY = "its health check did not pass"
 
 _PHASES = {"pending": ("awaits_upload",), "error": ("error", "late", "restarting", "recovering")}
 """What a node can report of a workload, by the status of that."""
-_OWN_WORDS = re.compile(
+_EARLIER_HEADLINE = re.compile(
     r"it ran out of memory|it ended with code [0-9]{1,3}|its health check (fails|did not pass|has not passed)"
     r"|it does not listen on (its published port [0-9]{1,5}|any port)|its program has ended"
 )
+_EARLIER_REFUSAL = "its program has left "
+_EARLIER_FLAG = re.compile(r"--delete-data ((?:[^\s'\";]+|'[^']*'|\"'\")+)")  # with a label as `shlex.quote` writes it
 
 
 def decide_run(
@@ -37,7 +40,7 @@ def decide_run(
     ``report`` is that of the ``result``, and ``stage`` that of its progress. The revision is 0 if it is not known.
     """
     if status == "pending" and stage:
-        phase, running = stage
+        phase, running, _ = stage
     elif status == "pending":
         phase = ""
         running = report.running_revision or (1 if result and not report.since else 0)
@@ -81,7 +84,17 @@ def describe_lateness(message: str) -> str:
     return message.removeprefix(LATE)
 
 
-def quote_safely(message: str) -> str:
-    """Return the beginning of a node's message that cannot quote the output of a program; empty if it has none."""
-    found = _OWN_WORDS.match(describe_lateness(message))
+def read_headline(report: ContainerReport, message: str) -> str:
+    """Return why a container has failed, in words that cannot quote its output; empty if that is not known."""
+    if report.headline:
+        return report.headline
+    found = _EARLIER_HEADLINE.match(describe_lateness(message))
     return found[0] if found else ""
+
+
+def read_left_logs(report: ContainerReport, message: str) -> tuple[str, ...]:
+    """Return the write-ahead logs for which a node has refused a change, each as ``SERVICE:PATH``."""
+    labels = report.left_logs
+    if not labels and message.startswith(_EARLIER_REFUSAL):
+        labels = tuple(shlex.split(quoted)[0] for quoted in _EARLIER_FLAG.findall(message))
+    return tuple(label for label in labels if ":/" in label)

@@ -20,7 +20,7 @@ from ._workloads import WorkloadStatus, is_stopped, refine_status, statuses_of
 
 
 class RunState(StrEnum):
-    """The state of an app or of a workload. ``docs/logs.md`` explains each."""
+    """How an app or a workload is doing, in one word, such as running or failed. ``docs/logs.md`` explains each."""
 
     WAITING = "waiting"
     STARTING = "starting"

@@ -22,7 +22,7 @@ _MAX_WRITERS = 32  # of one file; the server compares all pairs of them for each
 
 
 class _FileWriter(NamedTuple):
-    """A service that can write to a mounted database file."""
+    """A service that can write to a mounted database file, in the check for services that would corrupt it."""
 
     service: str
     path: str

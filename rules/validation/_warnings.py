@@ -32,7 +32,7 @@ from ._known import iter_foreign_mounts, list_foreign_members
 
 
 class Wording:
-    """The nouns and labels in warnings, as the API has them. The dashboard has a subclass with its own."""
+    """How warnings about a reservation name its workloads, nodes and people in the API. The dashboard overrides it."""
 
     def noun(self, word: str) -> str:
         """Return the word for ``container``, ``volume``, ``machine``, ``node`` or ``interactive``."""

@@ -68,7 +68,7 @@ _SLASH = "\0"
 """Stands for an encoded slash while a path is matched. No name can contain this character."""
 
 
-class NameRoute(Route):
+class EncodedSlashRoute(Route):
     """A route whose parameters can include an encoded slash: ``/nodes/rack%2F1``. Starlette decodes it too early."""
 
     def matches(self, scope: Scope) -> tuple[Match, Scope]:
@@ -140,7 +140,7 @@ def dashboard_routes(site: Dashboard) -> list[BaseRoute]:
         Route("/login", pages.log_in, methods=["GET", "POST"]),
         Route("/logout", pages.log_out, methods=["POST"]),
         pages.route("/search", "search", find),
-        Mount(f"/static/{_digest()}", _Cached(directory=_HERE / "static")),
+        Mount(f"/static/{_digest()}", _ImmutableStaticFiles(directory=_HERE / "static")),
     ]
 
 
@@ -174,7 +174,7 @@ def missing_page(site: Dashboard) -> Callable[[Request], Awaitable[Response]]:
     return _Pages(site).handler("refused", make)
 
 
-class _Cached(StaticFiles):
+class _ImmutableStaticFiles(StaticFiles):
     """Static files that browsers may cache forever, because their path contains a digest of the content."""
 
     def file_response(self, *arguments: Any, **options: Any) -> Response:  # noqa: ANN401 - as Starlette calls it
@@ -195,7 +195,7 @@ class _Pages:
 
     def route(self, path: str, template: str, make: _Page, *, post: bool = False) -> Route:
         """Return the route of a page. With ``post``, it also accepts a form."""
-        return NameRoute(path, self.handler(template, make), methods=["GET", "POST"] if post else ["GET"])
+        return EncodedSlashRoute(path, self.handler(template, make), methods=["GET", "POST"] if post else ["GET"])
 
     def handler(self, template: str, make: _Page) -> Callable[[Request], Awaitable[Response]]:
         """Return the handler of a page. ``make`` returns the data for the template."""

@@ -119,7 +119,7 @@ def error_line(error: WorkloadManagerError, call: str = "", code: str = "ERR") -
     message = "; ".join(map(str, problems)) if any(each.source for each in error.errors) else str(error)
     fields = {"message": message, "level": _LEVEL, "context": call, "cat": error.kind, "kind": error.kind}
     more = {"path": error.path, "call": call, "errors": [each.as_dict() for each in problems]}
-    more |= {"next_step": error.next_step, "advice": error.advice}
+    more |= {"next_step": error.next_step, "advice": error.advice, "message_code": error.code}
     fields |= {name: value for name, value in more.items() if value}
     return f"-{code} {json.dumps(fields, separators=(',', ':'))}\r\n".encode("ascii")
 
@@ -134,7 +134,7 @@ _MAX_NUMBER_LENGTH = 19
 
 
 class Format(StrEnum):
-    """The encoding of payloads and replies over the Redis protocol (``docs/http.md``, "Redis formats")."""
+    """The encoding of call arguments and replies in the Redis protocol (``docs/http.md``, "Redis formats")."""
 
     auto = "auto"  # detected by the first byte of the payload; the reply has the same format
     json = "json"
@@ -244,7 +244,7 @@ def _decoded(payload: bytes, content: Format, max_values: int) -> dict[str, Any]
 
 
 class LazyArguments(UserDict[str, Any]):
-    """The arguments of a large payload, decoded at the first use.
+    """The arguments of a call that arrived as a large Redis command, decoded only at their first use.
 
     So the actor decodes them, one call at a time, and the event loop is not blocked. Decoded, they need twenty times as
     much memory.

@@ -22,7 +22,7 @@ from ...schema import Schema, near_miss
 from .._access import TooManyRequests
 from .._logs import log_unexpected
 from .._state import ServerState
-from ..dashboard._routes import NameRoute
+from ..dashboard._routes import EncodedSlashRoute
 from ._table import Endpoint
 
 type Handler = Callable[[Request], Awaitable[Response]]
@@ -119,7 +119,7 @@ def _route(path: str, handlers: Mapping[str, Handler]) -> Route:
         except Exception as error:
             raise log_unexpected(error, path) from error
 
-    return NameRoute(path, answer, methods=[*handlers])
+    return EncodedSlashRoute(path, answer, methods=[*handlers])
 
 
 def human(reply: object) -> Any:  # noqa: ANN401 - JSON data

@@ -16,7 +16,7 @@ _RECENT = 30 * DAY  # an older deposit is no news
 
 
 class BalanceTopics:
-    """Finds what all users have to be told of their balances. The result is cached, as a forecast reads their apps."""
+    """Finds what to notify users of about their prepaid balances. It is cached, as a forecast reads their apps."""
 
     def __init__(self, context: Context) -> None:
         self._context = context

@@ -33,7 +33,7 @@ class NewsItem(NamedTuple):
 class Incident(msgspec.Struct, frozen=True, array_like=True):
     """The notifier's record of the failure of a service in an app.
 
-    A service that has failed. It is kept for a day after its recovery. Stored by field position.
+    It is kept for a day after its recovery. Stored by field position.
     """
 
     reservation_id: int

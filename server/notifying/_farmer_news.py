@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from urllib.parse import quote
 
-from ...client.status._ends import EndKind, decide_end
+from ...client.status._ends import ExpiryStage, decide_end
 from ...common.words import brief, count, date
 from ...engine import Context, payments_for
 from ...engine.transactions._node_tasks import APPROVE, COMPARE, OUTAGE, NodeTask
@@ -51,7 +51,7 @@ def _describe_mishap(case: ReservationState, news: NewsItem) -> MessageItem | No
         if not is_private(case):
             facts.append("Do not pay twice: ask the farmer to confirm your payment again.")
         return _make_part(case, "The server was restored from a backup", facts, [], waits=True)
-    if not case.terms.suspended or decide_end(case).kind is EndKind.GATEWAY:
+    if not case.terms.suspended or decide_end(case).kind is ExpiryStage.GATEWAY:
         return None
     return _make_part(case, "The server was off, so its data is kept longer", facts, [], waits=True)
 

@@ -18,7 +18,6 @@ from ...engine import Context
 from ...rules import NextAction, ReservationState, WorkloadKind, WorkloadStatus
 from ...rules.reservation._reports import is_interim
 from ...rules.reservation._runs import RunHistory, find_last_crash, read_runs
-from ...rules.status._phases import quote_safely
 from ...rules.status._states import RunState, decide_states
 from ...rules.status._workloads import refine_status
 from ._delivery import Incident, NewsItem, put_delivery, read_deliveries
@@ -188,4 +187,4 @@ def _explain(service: _Service, now: int) -> tuple[str, list[str]]:
         return explain_exit(crash).text, [when, advise_on_exit(crash)]
     if status.status != "error":
         return "it was down for a while", []
-    return quote_safely(status.message) or "it cannot run", ["Its page has the whole message of its node."]
+    return status.headline or "it cannot run", ["Its page has the whole message of its node."]

@@ -72,7 +72,7 @@ _WITHOUT_REFUND = (RUNS, NOT_RENEWED, *FARMER_NEWS, *REVISION_NEWS, *INCIDENT_NE
 
 
 class _Due(NamedTuple):
-    """The reservations and node tasks that have changed for one user, and may need a notification."""
+    """The changes that the notifier has to check for one user: reservations, and to-dos about the user's nodes."""
 
     reservation_ids: Collection[int]  # those whose tasks changed; 0 stands for nodes and balances
     nodes: Mapping[Topic, NodeTask]  # what the person has to do about nodes
@@ -123,7 +123,7 @@ def _endings(delivery: DeliveryState) -> list[NewsItem]:
 
 
 class Notifier(pykka.ThreadingActor):
-    """The actor that notifies users of the tasks and news that their `DeliveryState` does not have yet.
+    """The actor that notifies users, such as by mail, of their to-dos and their apps' events that were not yet sent.
 
     Each service has a thread of its own, so that one that does not answer delays no other.
 

@@ -117,7 +117,7 @@ class Guard:
     form: Callable | None = None
     error: type = Conflict
     on_page: str = ""  # the cause in the words of the dashboard, if they differ
-    consents_by_signing: bool = False  # the page names the cause, and lets her sign all the same
+    consents_by_signing: bool = False  # the page names the cause, and lets the customer sign all the same
 
 
 GUARDS = {

@@ -23,7 +23,7 @@ def test_a_text_that_fits_two_apps_is_refused_with_a_way_to_each(preview, alice)
     lines = ["down -v 2", "stop 2/web", "restore 2", "restore choir --from 2", "move 2 --node south", "backup delete 2"]
     refusals = [preview.sign(line, status=1) for line in lines]
     refusals += [preview.ask(line, status=1) for line in ("ps 2", "backup list 2", "workload export 2/web / all.tar")]
-    refusals.append(preview.run("reservation get 2", status=1))  # she has several keys, and names none
+    refusals.append(preview.run("reservation get 2", status=1))  # the customer has several keys, and names none
     for refusal in refusals:
         assert "write +2 for the one with that id, or +3 for the one with that name" in refusal
     with pytest.raises(Conflict):

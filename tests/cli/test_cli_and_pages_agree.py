@@ -260,7 +260,7 @@ def test_a_name_that_fails_leaves_its_app_running_and_is_offered_nowhere(grid, s
 
 @pytest.fixture
 def forge(grid, screens):
-    """An app on her own server, which opens a port."""
+    """An app on Alice's own server, which opens a port."""
     grid.call("farms_edit", farm_id=1, farmer_tid=grid.alice.tid)
     grid.call("nodes_add", node={"node_id": grid.north.node_id, "farm_id": 1, "address": "grid.example"})
 

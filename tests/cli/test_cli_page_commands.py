@@ -75,7 +75,7 @@ def test_a_farmer_who_is_the_customer_confirms_her_extension_and_asks_for_no_oth
     end = made.data_reservation.expiration_reservation + 3600
     sign(made, "customer", world.frank)
     sign(made, "farmer", world.frank)
-    world.answer("extend", made, world.frank, until=end)  # in the browser; her command would confirm it, too
+    world.answer("extend", made, world.frank, until=end)  # in the browser; the farmer's command would confirm it, too
     sign(made, "extend-paid", world.frank)
     assert world.status(made).ends == end
 

@@ -420,21 +420,21 @@ def test_a_server_before_0_22_gets_no_call_however_often_it_is_asked():
     assert all(b"HELLO" in request for request in heard)
 
 
-def test_an_argument_that_an_older_server_lacks_is_named_with_the_reason():
-    """The command line gives some that nobody typed. What was mistyped is refused as ever."""
-    refusal = b'-ERR {"message":"%b: is no argument of reservation_list","kind":"input","path":"%b"}\r\n'
+@pytest.mark.parametrize(("version", "is_blamed"), [("0.22.0", True), ("0.23.0", False)])
+def test_what_an_older_server_refuses_comes_with_its_version(monkeypatch, version, is_blamed):
+    """The command line gives arguments that nobody typed."""
+    monkeypatch.setattr("importlib.metadata.version", lambda _: "0.23.1")
+    refusal = b'-ERR {"message":"status: is no argument of reservation_list","kind":"input","path":"status"}\r\n'
+    greeting = b"*2\r\n$7\r\nversion\r\n+%b\r\n" % version.encode()
 
     def serve(client):
         while request := client.recv(65536):
-            name = b"status" if b"status" in request else b"stauts"
-            is_call = b"reservation_list" in request
-            client.sendall(refusal % (name, name) if is_call else b"+OK\r\n" * (1 + request.count(b"\r\n*")))
+            client.sendall(refusal if b"reservation_list" in request else greeting)
 
-    with listening(serve) as address, connect(address) as client:
-        with pytest.raises(InputError, match="has no argument status of reservation_list"):
-            client.reservation_list(status=True)
-        with pytest.raises(InputError, match="stauts: is no argument of reservation_list"):
-            client.reservation_list(stauts=True)
+    with listening(serve) as address, connect(address) as client, pytest.raises(InputError) as refused:
+        client.reservation_list(status=True)
+    assert str(refused.value).startswith("status: is no argument of reservation_list")
+    assert ("the server has the older version 0.22.0" in str(refused.value)) == is_blamed
 
 
 def test_an_operator_adds_people_and_places(world, client):

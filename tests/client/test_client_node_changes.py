@@ -8,7 +8,7 @@ from support.revisions import LATE, App, container
 from support.waiting import until
 
 from workloadmanager.client import InProgress, NodeAgent
-from workloadmanager.client.agent._types import AwaitsUpload, Late, NotRunning, StartFailed
+from workloadmanager.client.agent._types import AwaitsUpload, Late, NodeMessage, NotRunning, StartFailed
 from workloadmanager.errors import PermissionDenied, Unavailable
 
 SOON = 10  # seconds; far below the agent's interval of a minute
@@ -130,6 +130,42 @@ def test_a_version_that_fails_goes_back_and_is_not_retried(world, app, host):
     with host.agent() as agent:
         agent.run_once()
     assert (result(app, 4), outcome(app)) == (("ok", "", False), "ok")
+
+
+@pytest.mark.parametrize("step", ["prepare", "change"])
+def test_the_facts_of_a_refusal_last_as_long_as_its_message_also_under_the_next_agent(app, host, step):
+    def refuse(*_):
+        raise RuntimeError(NodeMessage("any words", left_logs=["web:/app.db-wal"]))
+
+    def read_left_logs():
+        return [label for workload in app.status().workloads for label in workload.left_logs]
+
+    app.change(app.edited(4, **image("web:2")))
+    for data in ({"ports": ["80/tcp"]}, {"ports": ["81/tcp"]}):
+        with host.agent(**{step: refuse}, describe=lambda _, data=data: data) as agent:
+            agent.run_once()
+            agent.run_once()
+        assert read_left_logs() == ["web:/app.db-wal"]
+    app.change(app.edited(4, **image("web:3")))
+    with host.agent() as agent:
+        agent.run_once()
+    assert "left_logs" not in str(app.world.get(app.reservation).reservation.results[-1].data_json)
+    assert read_left_logs() == []
+
+
+def test_the_headline_of_a_failure_is_reported_until_it_runs_again(app, host):
+    def read_headlines():
+        results = app.world.get(app.reservation).reservation.results
+        return {(json.loads(each.data_json) or {}).get("headline") for each in results}
+
+    with host.agent(check=lambda _: NodeMessage("it broke: secret output", headline="it broke")) as agent:
+        agent.run_once()  # deploys it again, as after a reboot
+        agent.run_once()
+        assert "it broke" in read_headlines()
+    app.world.clock.now += 3600
+    with host.agent(describe=lambda _: {}) as agent:
+        agent.run_once()
+    assert read_headlines() == {None}
 
 
 def test_nothing_is_reported_until_the_earlier_version_is_back_also_by_the_next_agent(app, host):

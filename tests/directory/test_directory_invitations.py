@@ -23,7 +23,7 @@ def grid(new_world):
 
 
 def invite_nadia(grid):
-    """Return her threebot id, and the key in her link."""
+    """Return Nadia's threebot id, and the key in her link."""
     invitation = invite(grid, "nadia", URL)
     return invitation.tid, read_link(invitation.link)[1]
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from workloadmanager.drafts import OPTIONS
 from workloadmanager.errors import InputError, Unavailable
-from workloadmanager.rules import File, Healthcheck, RegistryLogin
+from workloadmanager.rules import EmbeddedFile, Healthcheck, RegistryLogin
 from workloadmanager.signing import unseal
 
 from .conftest import HEAD, NODE, container_with
@@ -54,7 +54,7 @@ SECRET = 'it\'s $a "secret"'  # noqa: S105 - of a grid that lives as long as its
         ("healthcheck: {disable: true}", "healthcheck", Healthcheck(("NONE",))),
         ("healthcheck: {timeout: 500ms, retries: 5}", "healthcheck", Healthcheck(timeout=0.5, retries=5)),
         ("healthcheck: {test: [CMD, a], interval: 1m30s}", "healthcheck", Healthcheck(("CMD", "a"), interval=90)),
-        ("files: {/a: {content: $b, mode: 600}}", "files", {"/a": File(b"$b", 0o600)}),
+        ("files: {/a: {content: $b, mode: 600}}", "files", {"/a": EmbeddedFile(b"$b", 0o600)}),
     ],
 )
 def test_an_option_is_read_as_compose_writes_it(shared, written, field, meant):
@@ -202,7 +202,7 @@ def test_files_are_sealed_byte_for_byte_and_stay_executable(shared):
     (shared.folder / "a.bin").write_bytes(b"\xff\r\n")
     (shared.folder / "run.sh").touch(mode=0o700)
     made = shared.container("files: {/etc/a: a.bin, /run.sh: ./run.sh}")
-    assert made.options[0].files == {"/etc/a": File(b"\xff\r\n", 0o644), "/run.sh": File(b"", 0o755)}
+    assert made.options[0].files == {"/etc/a": EmbeddedFile(b"\xff\r\n", 0o644), "/run.sh": EmbeddedFile(b"", 0o755)}
     assert ("files" in made.public[0], "the files a.bin, ./run.sh" in made.remarks[0]) == (False, True)
 
 

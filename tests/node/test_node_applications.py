@@ -42,7 +42,7 @@ def pay(here, file):
 
 
 def connect(here):
-    """Connect her computer, also anew."""
+    """Connect the customer's computer, also anew."""
     here.laptop.run("sh", "-c", "wg-quick down ./tunnel.conf; wg-quick up ./tunnel.conf")
 
 

@@ -211,7 +211,7 @@ def test_a_user_who_is_not_root_deploys_her_code(farm, builder):
         laptop.run("chown", "ada", "/run/podman.sock")
         laptop.environment["CONTAINER_HOST"] = "unix:///run/podman.sock"
     laptop.run("install", "--directory", "--owner=ada", "/run/ada")
-    # The Python of the tests may be in the home of root, which she cannot enter.
+    # The Python of the tests may be in the home of root, which the user ada cannot enter.
     laptop.run("mount", "--mkdir", "--bind", sys.base_prefix, "/opt/python-of-ada")
     laptop.run("mount", "--mkdir", "--bind", Path(workloadmanager.__file__).parents[1], "/opt/ada")
     python = "env XDG_RUNTIME_DIR=/run/ada PYTHONPATH=/opt/ada /opt/python-of-ada/bin/python3"

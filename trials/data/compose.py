@@ -16,7 +16,7 @@ WHOLE = ("/data", ROWS)
 """Where a volume has all records."""
 MOUNTPOINTS = (*WHOLE, f"{ROWS}/part")
 BUILT = "built"
-"""In place of a tag, it stands for the image of her own Dockerfile."""
+"""In place of a tag, it stands for the image of the customer's own Dockerfile."""
 REGISTRY = f"{FAR}.5:5000/alice"
 MOUNTED = {"notes.db": DATABASE, "pictures": "/pictures"}
 _FLAG = re.compile(r"(--hide-data|--delete-data) ([a-z0-9-]+(?::/[^\s,;]+)?)")
@@ -31,11 +31,11 @@ class Project:
     image: str = "1"
     mountpoint: str = ""  # of its one volume; empty if that is not mounted
     size: int = 1  # GiB
-    registry: str = REGISTRY  # for her own image
+    registry: str = REGISTRY  # for the customer's own image
     mode: str = "first"  # a variable of the writer
-    copied: str = ""  # a folder of hers that is mounted in place of the volume
-    has_worker: bool = False  # a second service, with her own image
-    home: str = ""  # her folder, if the writer mounts a file and a folder of that by their absolute paths
+    copied: str = ""  # a folder of the customer that is mounted in place of the volume
+    has_worker: bool = False  # a second service, with the customer's own image
+    home: str = ""  # the customer's folder, if the writer mounts a file and a folder in it by absolute paths
     journal: str = ""  # the journal mode of the database in that file
     share: str = ""  # a folder of the node that the writer mounts
     files: dict | None = None  # those of `HerFolder`, if the writer mounts that
@@ -71,7 +71,7 @@ class Project:
 
 
 class ComposeCustomer(Customer):
-    """Her further steps change the file, and run ``up``."""
+    """A customer whose further steps change the Compose file, and run ``up``."""
 
     def __init__(self, grid, random):
         super().__init__(grid, random)
@@ -83,17 +83,17 @@ class ComposeCustomer(Customer):
         assert self.up(self.project)
 
     def mount_her_files(self, journal="wal"):
-        """Let her first order have a database in a single file, and a folder, which are compared after each step."""
+        """Give the customer's first order a single-file database and a folder, which are compared after each step."""
         self.project = replace(self.project, home=str(self.grid.laptop.home), journal=journal)
         self.database = Database(self.run_beside_records, self.witness, PATIENCE)
 
     def mount_her_folder(self, *, is_large=False):
-        """Let her first order have a folder with files, which she edits with most of her changes."""
+        """Let the customer's first order have a folder with files, which she edits with most of her changes."""
         self.folder = HerFolder(self.run_beside_records, self.random, self.counts)
         self.project = replace(self.project, files=self.folder.edit({}, is_large=is_large))
 
     def edit_files(self):
-        """Return her project with further edits in that folder, if she has it."""
+        """Return the customer's project with further edits in that folder, if she has it."""
         return replace(self.project, files=self.folder.edit(self.project.files)) if self.folder else self.project
 
     def begin(self):
@@ -196,7 +196,7 @@ class ComposeCustomer(Customer):
         assert self._revise(earlier, ("rollback", self.app, *SIGNED, "--timeout", PATIENCE))
 
     def step_edit_her_files_and_restore(self):
-        """The restore undoes her edits, and her next deploy brings them again."""
+        """The restore undoes the customer's edits, and her next deploy brings them again."""
         if self.back_up_all():
             with self._going_back() as snapshot:
                 assert self.up(self.edit_files())
@@ -235,7 +235,7 @@ class ComposeCustomer(Customer):
         assert self.up(replace(self.project, share=""), "--share", "none")
 
     def step_take_a_shared_folder_to_another_node(self):
-        """The app that a move or a restore makes there must not run until she has said what becomes of its share."""
+        """An app moved or restored there must not run until the customer has said what becomes of its share."""
         if not self.back_up_all():
             return
         folder = self.share.folder
@@ -273,7 +273,7 @@ class ComposeCustomer(Customer):
         assert self.run_beside_records("cat /version") == version
 
     def write_code(self, size=0):
-        """Write a new version of her code, with a file of some bytes, and return its name."""
+        """Write a new version of the customer's code, with a file of some bytes, and return its name."""
         code = self.grid.laptop.home / "code"
         code.mkdir(exist_ok=True)
         version = str(self.random.random())
@@ -305,7 +305,7 @@ class ComposeCustomer(Customer):
         return self._revise(project, (*self.prepare_up(project), *options), **how)
 
     def prepare_up(self, project):
-        """Write her file, and return the command that deploys it."""
+        """Write the customer's Compose file, and return the command that deploys it."""
         (self.grid.laptop.home / "compose.yaml").write_text(project.as_compose(self.witness))
         if self.folder:
             save_files(self.grid.laptop.home, project.files)

@@ -73,12 +73,12 @@ class Customer:
 
     def __init__(self, grid, random):
         self.grid = grid
-        self.share = None  # a `SharedTree` of her nodes, if they have one
-        self.database = None  # a `Database`, if her app has one
+        self.share = None  # a `SharedTree` of Alice's nodes, if they have one
+        self.database = None  # a `Database`, if Alice's app has one
         self.folder = None  # likewise, `HerFolder`
-        self.node = grid.nodes[0]  # where her app is
+        self.node = grid.nodes[0]  # where Alice's app is
         self.repositories = RestServer(grid.add_host(9))
-        self.has_failed_update = False  # since her last restore
+        self.has_failed_update = False  # since Alice's last restore
         self.deletion = ("down", "-v", "--delete-data", "all")  # the command that deletes an app
         self.random = random
         self.witness = Witness(grid)
@@ -86,7 +86,7 @@ class Customer:
         self.tree = Tree(self.run_beside_records)
         self.operator = Operator(grid)
         self._destination = self.repositories.url("alice")
-        self._excused = {file: set() for file in FILES}  # the records whose loss she has agreed to
+        self._excused = {file: set() for file in FILES}  # the records whose loss Alice has agreed to
         self._cut_off = set()  # the lives that had no time to end
         self._push_images()
         self._take_farm()
@@ -141,12 +141,12 @@ class Customer:
         """Try to. A conflict can keep them off it."""
 
     def deploy_again(self):
-        """Run an ordinary ``up`` with another ``MODE``, if she has a file."""
+        """Run an ordinary ``up`` with another ``MODE``, if Alice has a file."""
 
     def forget_revisions(self):
         """Take note that the earlier revisions of the app are out of reach."""
 
-    # The first and the last thing that she does
+    # The first and the last thing that Alice does
 
     def begin(self):
         self.order()
@@ -200,7 +200,7 @@ class Customer:
     def step_expire_and_extend(self):
         """Be a day late with the extension. The agent may be killed as soon as it has heard of the expiry."""
         status = self.get_status()
-        if status.grace:  # without one, she has to be in time
+        if status.grace:  # without one, Alice has to be in time
             node = self.node
             heard = node.log.read_text().count("is suspended")
             self.grid.world.clock.now = status.ends + DAY
@@ -332,7 +332,7 @@ class Customer:
     # What the steps share
 
     def change_files(self):
-        """Write as the app would, to the tree and to her folder."""
+        """Write as the app would, to the tree and to Alice's folder."""
         self.tree.change(self.random)
         if self.folder:
             self.folder.write_as_program()
@@ -356,7 +356,7 @@ class Customer:
         return json.loads(self.type("backup", "now", self.app, *KEY, "--json"))["snapshot_id"]
 
     def lose_grid_and_restore(self):
-        """Follow ``docs/restoring.md``, "If your own server is lost". Only for that, her computer has restic."""
+        """Follow ``docs/restoring.md``, "If your own server is lost". Only for that, Alice's computer has restic."""
         status = self.get_status()
         laptop = self.grid.laptop
         path = laptop.environment["PATH"]

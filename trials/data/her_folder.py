@@ -1,4 +1,4 @@
-"""A mounted folder with her files. She edits them on her computer, and the program changes them on the node."""
+"""A mounted folder whose files the customer edits on her computer, and the program changes on the node."""
 
 import shutil
 import sqlite3
@@ -10,10 +10,10 @@ SOURCE = "settings"
 TARGET = "/settings"
 DATABASE = "users.db"
 BULK = "bulk"
-"""A folder that she always has, and that only she writes. Each line of each file has the same word."""
+"""A folder that the customer always has, and that only she writes. Each line of each file has the same word."""
 _EDITED = ("app.ini", "flows.json", ".env", "conf/site.conf", "conf/deep/rules", "themes/dark.css", DATABASE)
 HERS = (*_EDITED, BULK)
-"""The paths at which she can have a file. Each version of a file is one word that no other has."""
+"""The paths at which the customer can have a file. Each version of a file is one word that no other has."""
 _WRITTEN = (*_EDITED, "log", "conf/written", "uploads/picture")
 """Those to which the program can write."""
 PATHS = (*_WRITTEN, BULK)
@@ -34,7 +34,7 @@ done
 
 
 def save_files(home, files):
-    """Let the folder on her computer have just these files."""
+    """Let the folder on the customer's computer have just these files."""
     shutil.rmtree(home / SOURCE, ignore_errors=True)
     (home / SOURCE).mkdir()
     for path, word in files.items():
@@ -56,18 +56,18 @@ def save_files(home, files):
 class Volume:
     """What the node has to have. Each mapping has a word for each path, or None for no file."""
 
-    deployed: dict = field(default_factory=dict)  # her files in the revision that runs
-    placed: dict = field(default_factory=dict)  # those of her versions that were last written
+    deployed: dict = field(default_factory=dict)  # the customer's files in the revision that runs
+    placed: dict = field(default_factory=dict)  # those of the customer's versions that were last written
     visible: dict = field(default_factory=dict)  # what the program sees
-    aside: dict = field(default_factory=dict)  # the program's last versions, by the path and her version then
-    deleted: set = field(default_factory=set)  # her earlier versions that the program had deleted
+    aside: dict = field(default_factory=dict)  # the program's last versions, by path and the customer's version
+    deleted: set = field(default_factory=set)  # the customer's earlier versions that the program had deleted
 
 
 class HerFolder:
     """It follows the rule of ``docs/reference/compose-keys.md``, "Your files in a volume".
 
     Attributes:
-        conflicts: the files that both had changed at her last deploy.
+        conflicts: the files that both had changed at the customer's last deploy.
     """
 
     def __init__(self, run_beside_records, random, counts):
@@ -78,7 +78,7 @@ class HerFolder:
         self.conflicts = []
 
     def edit(self, files, *, is_large=False):
-        """Return her files after she has added, changed and removed some. Now and then, they have to be uploaded."""
+        """Return the customer's files with some added, changed and removed. Now and then, they need an upload."""
         edited = dict(files)
         if is_large or BULK not in files or self._random.random() < 0.5:
             count = self._random.randrange(150, 300) if is_large or self._random.random() < 0.3 else 1
@@ -117,7 +117,7 @@ class HerFolder:
         return {f"{TARGET}/{path}" for path in written if path != DATABASE}
 
     def expect_deployed(self, files, *, is_rollback):
-        """Take note that a revision with these files of hers runs now."""
+        """Take note that a revision with these files of the customer runs now."""
         volume = self._volume
         self.conflicts = []
         for path in HERS:
@@ -134,7 +134,7 @@ class HerFolder:
                 volume.aside.pop((path, files.get(path)), None)
 
     def _apply_edit(self, path, word, is_rollback):
-        """Expect what follows from her new version of a file, and return the name of that case."""
+        """Expect what follows from the customer's new version of a file, and return the name of that case."""
         volume = self._volume
         is_changed = volume.visible.get(path) not in (None, volume.placed.get(path))
         comes_back = is_rollback and volume.aside.get((path, word))

@@ -24,7 +24,7 @@ table inet stall {
 
 
 def list_mishaps(customer):
-    """Those that can happen to her kind of app."""
+    """Return the mishaps that can happen to the customer's kind of app."""
     mishaps = [import_over_a_log, lose_a_file_of_the_repository]
     if isinstance(customer, ComposeCustomer | OrderFileCustomer):
         mishaps += [deploy_a_typo, fail_to_pull]
@@ -35,7 +35,7 @@ def list_mishaps(customer):
 
 
 def live_through(alice, mishap, *, loses_grid):
-    """Let a mishap happen, and then perhaps the loss of the server and its nodes. Her next deploy has to work."""
+    """Let a mishap happen, and then perhaps the loss of the server and its nodes. Alice's next deploy must work."""
     if loses_grid:
         alice.back_up_all()  # afterwards, this deploy could mend what the mishap has left
     mishap(alice)
@@ -70,7 +70,7 @@ def _migrate_late(alice, mode):
 
 
 def fail_to_migrate(alice):
-    """The new version destroys half of the records, and exits. She types the command that its failure names."""
+    """The new version destroys half of the records, and exits. Alice types the command that its failure names."""
     if not alice.back_up_all():
         return
     _end_failed_update(alice)
@@ -85,7 +85,7 @@ def fail_to_migrate(alice):
 def update_while_the_repository_is_away(alice):
     """Such a migration gets no snapshot. Back at work, the repository first gets one of the damaged data.
 
-    She types the command that the failure names, or a bare ``restore``. Both have to bring the last good snapshot.
+    Alice types the command that the failure names, or a bare ``restore``. Both have to bring the last good snapshot.
     """
     if not alice.back_up_all():
         return
@@ -123,10 +123,10 @@ def _prepare_update(alice, mode):
 
 
 def fail_to_pull(alice):
-    """Her image has left its registry. A deploy without ``--pull`` can do with the one that the node has."""
+    """Alice's image has left its registry. A deploy without ``--pull`` can do with the one that the node has."""
     if isinstance(alice, ComposeCustomer) and alice.project.image == BUILT:
         alice.change(image="1")
-    elif "@" in alice.get_image():  # after a restore or a rollback, the tag in her file needs the registry
+    elif "@" in alice.get_image():  # after a restore or a rollback, the tag in Alice's file needs the registry
         alice.deploy_again()
     with alice.grid.registry.lacking("example/writer"):
         with _keeping_its_version(alice):
@@ -136,7 +136,7 @@ def fail_to_pull(alice):
 
 
 def cut_an_upload(alice):
-    """The code is either the writer's, which her next deploy sends again, or that of a service that she gives up."""
+    """The code is either the writer's, which Alice's next deploy sends again, or that of a service she gives up."""
     laptop = alice.grid.laptop
     project = replace(alice.project, registry="none", mode="cut")
     is_for_writer = alice.random.random() < 0.5
@@ -161,14 +161,14 @@ def cut_an_upload(alice):
 
 
 def mount_her_files_over_the_rows(alice):
-    """The app writes to a file that she has brought along. Later she takes that mount out again."""
+    """The app writes to a file that Alice has brought along. Later she takes that mount out again."""
     if _write_to_a_file_of_hers(alice):
         alice.check()
         assert alice.up(replace(alice.project, copied=""))
 
 
 def make_a_volume_of_a_copied_folder(alice):
-    """Up to release 0.21, such a folder was copied, and she was advised to mount a named volume in its place."""
+    """Up to release 0.21, such a folder was copied, and Alice was advised to mount a named volume in its place."""
     assert _write_to_a_file_of_hers(alice)
     assert alice.up(replace(alice.project, copied="", mountpoint=alice.random.choice(WHOLE)))
 
@@ -190,7 +190,7 @@ def _write_to_a_file_of_hers(alice):
 
 
 def import_over_a_log(alice):
-    """She brings an export back. Meanwhile a database has changed, and has left its write-ahead log."""
+    """Alice brings an export back. Meanwhile a database has changed, and has left its write-ahead log."""
     place = (alice.get_writer().workload_id, f"{ROWS}/tree", f"tree-{alice.random.randrange(10**6)}.tar", *KEY)
     replaces = alice.random.random() < 0.5
     alice.type("workload", "export", *place, "--pause")

@@ -10,7 +10,7 @@ IMAGE = "docker://docker.io/example/writer:1"
 
 
 class OrderFileCustomer(Customer):
-    """Her order file names neither its container nor its volume."""
+    """A customer whose order file names neither its container nor its volume."""
 
     def order(self):
         self.type(*self._prepare_up())
@@ -33,7 +33,7 @@ class OrderFileCustomer(Customer):
         assert self.run_beside_records("cat /version") == "1"
 
     def _prepare_up(self, image=IMAGE, mode="first"):
-        """Write her file, and return the command that deploys it."""
+        """Write the customer's order file, and return the command that deploys it."""
         container = {
             "flist": image,
             "capacity": {"cpu": 1, "memory": "64MiB"},
@@ -46,7 +46,7 @@ class OrderFileCustomer(Customer):
 
 
 class FormCustomer(Customer):
-    """Her order is drafted by the function behind the dashboard's form."""
+    """A customer whose order is drafted by the function behind the dashboard's form."""
 
     def order(self):
         world = self.grid.world
@@ -65,7 +65,7 @@ class FormCustomer(Customer):
 
 
 class ProgramCustomer(Customer):
-    """Her program knows only the eleven calls, so her app has no name, no options and no grace period."""
+    """A customer whose program knows only the eleven calls, so her app has no name, options or grace period."""
 
     def order(self):
         grid = self.grid

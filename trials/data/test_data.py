@@ -21,7 +21,7 @@ CUSTOMERS = (ComposeCustomer, OrderFileCustomer, FormCustomer, ProgramCustomer, 
 POOLS = (1, 2, 1, 0, 2)
 """How many of an app's two nodes have a pool, by turns."""
 JOURNALS = ("wal", "wal", "wal", "wal", "wal", "delete")
-"""The journal mode of each one's SQLite, if she has a Compose file."""
+"""The journal mode of each customer's SQLite, if she has a Compose file."""
 STEPS_OF_AN_APP = 25
 """More steps take more apps, each on its own two nodes: a volume neither shrinks nor becomes new again."""
 LOST_GRIDS = 0.3
@@ -243,7 +243,7 @@ def test_the_trial_finds_the_lasting_harm_of_mishaps_in_release_0_18(grid, tmp_p
         node = here.add_node(*NODE)
         node.program = released
         node.start_agent()
-    here.laptop.environment["PYTHONPATH"] = str(tmp_path)  # her commands are those of the release, too
+    here.laptop.environment["PYTHONPATH"] = str(tmp_path)  # the customer runs that release, too
     alice = ComposeCustomer(here, chance("release"))
     alice.deletion = ("down",)
     alice.begin()
@@ -293,7 +293,7 @@ def test_the_trial_finds_the_holes_in_the_safety_net_of_release_0_20(grid, tmp_p
         node = here.add_node(*NODE, "--owner-id", here.world.alice.tid, "--share", share.folder)
         node.program = released
         node.start_agent()
-    here.laptop.environment["PYTHONPATH"] = str(tmp_path)  # her commands are those of the release, too
+    here.laptop.environment["PYTHONPATH"] = str(tmp_path)  # the customer runs that release, too
     alice = ComposeCustomer(here, chance("release"))
     alice.deletion = ("down",)
     alice.share = share

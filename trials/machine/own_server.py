@@ -43,7 +43,7 @@ def set_up(around, options=""):
 
 
 def bring_choir(around):
-    """Put the folder of the app on her computer, and the images that it needs into the registry."""
+    """Put the folder of the app on the owner's computer, and the images that it needs into the registry."""
     images = {"postgres:15": applications.postgres(), "redis:7": applications.redis(), "busybox:1": busybox()}
     around.publish(images | {"restic/restic:0.18.1": applications.restic()})
     shutil.copytree(Path(__file__).with_name("choir"), around.alice.home / "choir")
@@ -55,7 +55,7 @@ def edit_page(alice):
 
 
 def start_repository(around):
-    """Return the address for her backups, at another provider."""
+    """Return the address for the owner's backups, at another provider."""
     around.alice.environment |= LOGIN
     return RestServer(Host(around.internet, 9, FAR)).url("alice")
 

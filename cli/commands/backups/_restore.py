@@ -9,7 +9,7 @@ from ..._session import Session
 from ...reservations._backups import OldKey
 from ...reservations._changing import CommandRun, DryRun, HideData, Yes
 from ...reservations._customer import OwnKey
-from ..customer._up_files import AppOwner
+from ..customer._up_files import CustomerLookup
 from ._backup import AppName, name_app
 from ._copies import NewBackup, NewDuration, NewFarm, NewGateway, NewNode, carry_out
 
@@ -50,7 +50,7 @@ def restore(
     With --node or --farm, a new reservation replaces an app whose node is dead. So it does for an app that is gone.
     The exit statuses are those of up.
     """
-    owner = AppOwner(session, key)
+    owner = CustomerLookup(session, key)
     run = CommandRun(session, owner.find_customer(), yes, dry_run, timeout)
     with run.open_client(old_key) as client:
         plan = client.plan_restore(

@@ -21,7 +21,7 @@ from ...reservations._customer import OwnKey
 from ._connection import Live, open_connection, run_tool
 from ._services import select_service
 from ._streams import Archive, Write, new_archive
-from ._up_files import AppOwner, Name
+from ._up_files import CustomerLookup, Name
 
 _PLACE = "SERVICE:PATH, a path on this computer, or - for tar on"
 
@@ -49,7 +49,7 @@ def copy_files(
     exists = os.path.exists if follow_link else os.path.lexists
     if to_service and source != STANDARD and not exists(source):
         raise NotFound(f"there is no file {printable(source)}")
-    gwid = select_service(AppOwner(session, key), from_service or to_service, name)
+    gwid = select_service(CustomerLookup(session, key), from_service or to_service, name)
     with open_connection(session, gwid, key) as connection:
         if to_service:
             _copy_in(connection, source, target, keeps_owners=archive, follows=follow_link, live=live)
@@ -72,8 +72,6 @@ def _means_content(path: str) -> bool:
 def _is_folder(connection: client.SshConnection, path: str) -> bool:
     try:
         run_tool(connection, client.ssh_protocol.Export(os.fsencode(path), only=()), lambda _: None)
-    except client.ssh_protocol.NotUnderstood:
-        raise
     except NotFound, InputError:
         return False
     return True
@@ -139,12 +137,15 @@ def _copy_out(connection: client.SshConnection, source: str, target: str, *, kee
 
 def _export(connection: client.SshConnection, folder: str, name: str, write: Write) -> None:
     """Write an archive with one entry of a folder, and with its logs if it is a database."""
-    request = partial(client.ssh_protocol.Export, os.fsencode(folder), only=(os.fsencode(name),))
-    try:
-        run_tool(connection, request(with_logs=name != "."), write)
-    except client.ssh_protocol.NotUnderstood:
+    can_send_logs = connection.revision > 1
+    if not can_send_logs and name != ".":
         _refuse_logs(connection, posixpath.join(folder, name))
-        run_tool(connection, request(), write)
+    only = (os.fsencode(name),)
+    run_tool(
+        connection,
+        client.ssh_protocol.Export(os.fsencode(folder), only=only, with_logs=can_send_logs and name != "."),
+        write,
+    )
 
 
 def _refuse_logs(connection: client.SshConnection, path: str) -> None:

@@ -18,7 +18,7 @@ from ...reservations._customer import OwnKey
 from ._connection import open_connection
 from ._services import OneService, select_service
 from ._streams import chunks_of, complain, raw_terminal, writer_of
-from ._up_files import AppOwner, Name, list_services_here
+from ._up_files import CustomerLookup, Name, list_services_here
 
 User = Annotated[str, Option("--user", "-u", metavar="USER[:GROUP]", help="By default the container's.")]
 NoTty = Annotated[bool, Option("--no-tty", "-T", help="Give it no terminal, also if this is one.")]
@@ -51,7 +51,7 @@ def execute(
     request = client.ssh_protocol.Exec(
         tuple(map(os.fsencode, argv or ())), _check_user(user), _read_variables(variables), _check_workdir(workdir)
     )
-    workload = select_service(AppOwner(session, key), service, name)
+    workload = select_service(CustomerLookup(session, key), service, name)
     _run_command(session, workload, key, request, no_tty=no_tty)
 
 
@@ -85,13 +85,13 @@ def run(
         _read_variables(variables),
         _check_workdir(workdir),
     )
-    workload = _select_ordered_service(AppOwner(session, key), service, name)
+    workload = _select_ordered_service(CustomerLookup(session, key), service, name)
     if rm:
         complain("the command runs in the service's own container, so the files that it writes there stay")
     _run_command(session, workload, key, request, no_tty=no_tty)
 
 
-def _select_ordered_service(owner: AppOwner, service: str, name: str) -> str:
+def _select_ordered_service(owner: CustomerLookup, service: str, name: str) -> str:
     """Return the global id of a service. If only the file has it so far, the refusal says how to order it."""
     try:
         return select_service(owner, service, name)

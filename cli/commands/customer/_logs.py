@@ -24,7 +24,7 @@ from ...reservations._customer import OwnKey
 from ._connection import WorkloadArgument
 from ._services import Services, read_services, select_services
 from ._streams import Write, complain, escaping_writer_of
-from ._up_files import AppOwner, Name
+from ._up_files import CustomerLookup, Name
 
 Follow = Annotated[bool, Option("--follow", "-f", help="Go on with new lines, until Ctrl-C.")]
 TAIL = "Only the last lines of each service; all, or 0, for all."
@@ -56,7 +56,7 @@ def print_logs(
     It logs in at the node with your key. Without that, or at an older node, this computer has to be connected to the
     container's network.
     """
-    selection = select_services(AppOwner(session, key), services or (), name)
+    selection = select_services(CustomerLookup(session, key), services or (), name)
     request = client.ssh_protocol.Logs(lines, follow, timestamps, _read_since(since))
     write = escaping_writer_of(sys.stdout)
     if len(selection.workloads) == 1:

@@ -11,7 +11,7 @@ from ..._session import Session
 from ...reservations._changing import CommandRun, DeleteData, DryRun, HideData, Yes
 from ...reservations._customer import OwnKey, find_customer_of, find_reservation_id
 from ._services import select_services
-from ._up_files import AppOwner
+from ._up_files import CustomerLookup
 
 if TYPE_CHECKING:
     pass
@@ -40,7 +40,7 @@ def rollback(
     if source and source.name == "COMMANDLINE":  # also an empty word, as from a variable that is not set
         reservation_id = find_reservation_id(session, key, reservation.strip())
     else:
-        reservation_id = select_services(AppOwner(session, key), (), "").reservation_id
+        reservation_id = select_services(CustomerLookup(session, key), (), "").reservation_id
     run = CommandRun(session, find_customer_of(session, key, reservation_id), yes, dry_run, timeout)
     with run.open_client() as client:
         plan = client.plan_rollback(reservation_id, to=to, hide_data=hide_data or (), delete_data=delete_data or ())

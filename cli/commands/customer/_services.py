@@ -13,7 +13,7 @@ from ..._file_option import get_files
 from ..._lazy import apps, drafts, rules
 from ..._session import Session
 from ...reservations._customer import find_numeric_name, find_reservation_id
-from ._up_files import AppOwner, find_reservation, list_services_here, open_app
+from ._up_files import CustomerLookup, find_reservation, list_services_here, open_app
 
 if TYPE_CHECKING:
     from ....models.documents import Container
@@ -41,8 +41,8 @@ class ServiceSelection(NamedTuple):
         return drafts.gwid_of(session.manager, self.workloads[0])
 
 
-class RunningService(NamedTuple):
-    """A container of the current revision, with its status."""
+class ServiceWithStatus(NamedTuple):
+    """A container of an app's current revision with its status, running or not, for commands such as ``ps``."""
 
     container: Container
     status: StatusWorkload
@@ -54,7 +54,7 @@ class RunningService(NamedTuple):
 
 
 def select_services(
-    owner: AppOwner, typed: Sequence[str], name: str, *, needs_service: bool = False
+    owner: CustomerLookup, typed: Sequence[str], name: str, *, needs_service: bool = False
 ) -> ServiceSelection:
     """Return what the arguments and ``--name`` mean. As in Compose, a service of this folder's file wins over an app.
 
@@ -79,12 +79,14 @@ def select_services(
     return ServiceSelection(reservation.id, words)
 
 
-def select_service(owner: AppOwner, typed: str, name: str) -> str:
+def select_service(owner: CustomerLookup, typed: str, name: str) -> str:
     """Return the global id of the one service that an argument and ``--name`` mean."""
     return select_services(owner, [typed], name, needs_service=True).find_gwid(owner.session)
 
 
-def read_services(session: Session, selection: ServiceSelection) -> tuple[ReservationWithStatus, list[RunningService]]:
+def read_services(
+    session: Session, selection: ServiceSelection
+) -> tuple[ReservationWithStatus, list[ServiceWithStatus]]:
     """Return the reservation of a selection with its status, and the selected services in the order of its file."""
     reservation_id = selection.reservation_id
     reply = session.current_calls.reservation_get(reservation_id=reservation_id, status=True)
@@ -93,7 +95,7 @@ def read_services(session: Session, selection: ServiceSelection) -> tuple[Reserv
     for container in reply.reservation.data_reservation.containers:
         gwid = rules.format_gwid(reservation_id, container.workload_id)
         if gwid in statuses:
-            services[gwid] = RunningService(container, statuses[gwid])
+            services[gwid] = ServiceWithStatus(container, statuses[gwid])
     label = apps.AppLabel.of(reply)
     if not services:
         raise NotFound(f"{label} has no containers", next_step=label.status_command)
@@ -105,7 +107,7 @@ def read_services(session: Session, selection: ServiceSelection) -> tuple[Reserv
     return reply, [service for gwid, service in services.items() if gwid in named or not named]
 
 
-def _respell_gwid(owner: AppOwner, word: str, *, may_be_app: bool) -> str:
+def _respell_gwid(owner: CustomerLookup, word: str, *, may_be_app: bool) -> str:
     """Return ``+7/2`` for ``7-2``, unless that is the name of an app. Other words stay as they are."""
     gwid = re.fullmatch(r"\+?([0-9]+)-([0-9]+)", word)
     if gwid is None or (may_be_app and find_numeric_name(owner.session, owner.key, word)):
@@ -113,7 +115,7 @@ def _respell_gwid(owner: AppOwner, word: str, *, may_be_app: bool) -> str:
     return f"+{gwid[1]}/{gwid[2]}"
 
 
-def _select_in_app(owner: AppOwner, words: Sequence[str], name: str) -> ServiceSelection:
+def _select_in_app(owner: CustomerLookup, words: Sequence[str], name: str) -> ServiceSelection:
     named = {word.partition("/")[0].lower() for word in words}
     if name or len({app.removeprefix("+") for app in named}) > 1:
         raise InputError("name one app, and in one way: choir/web choir/db, or --name choir web db")
@@ -122,7 +124,7 @@ def _select_in_app(owner: AppOwner, words: Sequence[str], name: str) -> ServiceS
     return ServiceSelection(reservation_id, services if all(services) else ())
 
 
-def _select_app(owner: AppOwner, app: str, services_here: Sequence[str]) -> ServiceSelection:
+def _select_app(owner: CustomerLookup, app: str, services_here: Sequence[str]) -> ServiceSelection:
     try:
         return ServiceSelection(find_reservation_id(owner.session, owner.key, app), ())
     except NotFound as error:

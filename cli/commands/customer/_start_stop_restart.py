@@ -16,7 +16,7 @@ from ...reservations._changing import CommandRun, DryRun, Yes
 from ...reservations._customer import OwnKey, find_customer_of
 from ._connection import open_connection, run_tool
 from ._services import Services, ServiceSelection, select_services
-from ._up_files import AppOwner, Name, open_file
+from ._up_files import CustomerLookup, Name, open_file
 
 SHARE = "Give a moved or restored app the folders that it lacks in this one; can be repeated."
 Share = Annotated[list[str] | None, Option(metavar="DIR|none", help=SHARE)]
@@ -37,7 +37,7 @@ def stop(
 
     This signs a revision, with the exit statuses of up.
     """
-    selection = select_services(AppOwner(session, key), services or (), name)
+    selection = select_services(CustomerLookup(session, key), services or (), name)
     run = CommandRun(session, find_customer_of(session, key, selection.reservation_id), yes, dry_run, timeout)
     with run.open_client() as customer:
         run.carry_out(customer.plan_stop(selection.reservation_id, selection.services))
@@ -59,7 +59,7 @@ def start(
 
     This signs a revision, with the exit statuses of up.
     """
-    selection = select_services(AppOwner(session, key), services or (), name)
+    selection = select_services(CustomerLookup(session, key), services or (), name)
     run = CommandRun(session, find_customer_of(session, key, selection.reservation_id), yes, dry_run, timeout)
     with run.open_client() as customer:
         run.carry_out(customer.plan_start(selection.reservation_id, selection.services, share=share or ()))
@@ -71,7 +71,7 @@ def restart(session: Session, services: Services = None, *, key: OwnKey = "", na
 
     Unless you name them, services that are stopped and jobs that are done are left out.
     """
-    owner = AppOwner(session, key)
+    owner = CustomerLookup(session, key)
     selection = select_services(owner, services or (), name)
     _mention_edits(owner, selection, name)
     if len(selection.workloads) == 1:
@@ -85,7 +85,7 @@ def restart(session: Session, services: Services = None, *, key: OwnKey = "", na
         session.result({"workload_ids": restarted})
 
 
-def _mention_edits(owner: AppOwner, selection: ServiceSelection, name: str) -> None:
+def _mention_edits(owner: CustomerLookup, selection: ServiceSelection, name: str) -> None:
     """Say if a service restarts with older files than this folder has. Under Docker, it would get the new ones."""
     session = owner.session
     edited = list[str]()

@@ -126,7 +126,7 @@ def _emptied_on_failure(stream: BinaryIO) -> Iterator[None]:
 class Archive:
     """Reads a tar archive in chunks, for an import of files into a container.
 
-    An archive in a file or a pipe. Another format than tar, or a truncated file, is refused at once.
+    Another format than tar, or a truncated file, is refused at once.
     """
 
     def __init__(self, stream: BinaryIO, name: str) -> None:

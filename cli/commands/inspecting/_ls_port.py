@@ -15,7 +15,7 @@ from ...reservations._waiting import State
 from ..customer._reservation import show_reservations
 from ..customer._services import OneService, read_services, select_services
 from ..customer._streams import complain
-from ..customer._up_files import AppOwner, Name
+from ..customer._up_files import CustomerLookup, Name
 
 
 @command("ls", "", "--all")
@@ -42,7 +42,7 @@ def print_port(
 ) -> None:
     """It prints a URL for each public name that leads to the port, and each open port of the server that does."""
     reply, (found,) = read_services(
-        session, select_services(AppOwner(session, key), [service], name, needs_service=True)
+        session, select_services(CustomerLookup(session, key), [service], name, needs_service=True)
     )
     gwid = found.status.workload_id
     urls = [site.url for site in reply.status.sites if (site.workload_id, site.port) == (gwid, port)]

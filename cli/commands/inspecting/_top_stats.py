@@ -19,7 +19,7 @@ from ..._text import Column
 from ...reservations._customer import OwnKey
 from ..customer._connection import WorkloadArgument
 from ..customer._services import Services, read_services, select_services
-from ..customer._up_files import AppOwner, Name
+from ..customer._up_files import CustomerLookup, Name
 
 _INTERVAL = 2.0  # seconds between two tables of stats
 
@@ -28,7 +28,7 @@ _INTERVAL = 2.0  # seconds between two tables of stats
 def list_processes(session: Session, services: Services = None, *, key: OwnKey = "", name: Name = "") -> None:
     """The ids of processes and users are those in the container. Its image needs no ps."""
     protocol = client.ssh_protocol
-    with _connect(AppOwner(session, key), services, name) as connections:
+    with _connect(CustomerLookup(session, key), services, name) as connections:
         found = {
             service: apps.ask_node(connection, protocol.Top(), list[client.ssh_protocol.Process])
             for service, connection in connections.items()
@@ -54,7 +54,7 @@ def print_stats(
     name: Name = "",
 ) -> None:
     """It prints a table every few seconds, until Ctrl-C."""
-    with _connect(AppOwner(session, key), services, name) as connections:
+    with _connect(CustomerLookup(session, key), services, name) as connections:
         _print_usage(session, connections)
         while not (no_stream or session.as_json):
             sleep(_INTERVAL)
@@ -91,7 +91,7 @@ def _describe_share(amount: client.ssh_protocol.UsageAmount) -> str:
 
 
 @contextmanager
-def _connect(owner: AppOwner, typed: list[str] | None, name: str) -> Iterator[dict[str, client.SshConnection]]:
+def _connect(owner: CustomerLookup, typed: list[str] | None, name: str) -> Iterator[dict[str, client.SshConnection]]:
     """Yield connections to the selected services that are neither stopped nor done, by their names."""
     session = owner.session
     selection = select_services(owner, typed or (), name)

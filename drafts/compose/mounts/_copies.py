@@ -8,7 +8,7 @@ from shlex import quote
 
 from ....common.words import brief
 from ....errors import InputError, Message
-from ....rules import MAX_FILES_BYTES, File, find_mountpoint
+from ....rules import MAX_FILES_BYTES, EmbeddedFile, find_mountpoint
 from ....rules.hosting._data_layout import DATABASE_HEAD, is_database
 from ....rules.reservation._files import get_default_mode, is_private
 from ....schema import near_miss
@@ -33,7 +33,7 @@ class CannotCopy(Exception):
 
 
 class FileCopier:
-    """Copies small local files into the services of a project, which share one limit for their size."""
+    """Embeds small mounted files in a Compose project's services, within one size limit for the whole reservation."""
 
     def __init__(self, reader: ComposeReader) -> None:
         self._reader = reader
@@ -114,13 +114,13 @@ class FileCopier:
             raise InputError(
                 Message(f"makes {count} files", f"a service can have {MAX_FILES} configs, secrets and files of code")
             )
-        files = dict[str, File]()
+        files = dict[str, EmbeddedFile]()
         remaining = self._remaining_bytes
         for path, file in local.items():
             if not can_be_mounted(path):
                 raise InputError(Message(f"{brief(file.name)} has a name that cannot be mounted", "rename it"))
             content = self._reader.folder.read(file.name, remaining).content
-            files[joined(target, path)] = File(content, file.mode)
+            files[joined(target, path)] = EmbeddedFile(content, file.mode)
             self._reader.spend(service.part, 256 + len(content) // 16)
             if (remaining := remaining - len(content)) < 0:
                 raise InputError(_TOO_MUCH)
@@ -168,7 +168,7 @@ class FileCopier:
             owner = [whole_number(user or "0"), whole_number(group or "0"), read_mode(mode or "0444") & 0o777]
             service.settings.setdefault("owners", {})[target] = owner
         elif mode and target in service.files:
-            service.files[target] = File(service.files[target].content, read_mode(mode) & 0o777)
+            service.files[target] = EmbeddedFile(service.files[target].content, read_mode(mode) & 0o777)
 
     def _write(self, service: Service, about: SourceValue, target: str) -> None:
         """Add a file with the ``content`` of a config, or with the variable that its ``environment`` names."""
@@ -185,7 +185,7 @@ class FileCopier:
             raise part.error(_TOO_MUCH)
         self._remaining_bytes -= len(content)
         self._reader.sealed(part, service.name, "files", value, target)
-        service.files[target] = File(content)
+        service.files[target] = EmbeddedFile(content)
 
 
 def can_be_mounted(path: str) -> bool:

@@ -23,7 +23,7 @@ _MAX_NAMED = 4
 
 
 class IgnoredFiles:
-    """Decides which of the mounted files that git ignores are sent.
+    """Decides which git-ignored files in a Compose project's bind mounts are sent to the node.
 
     Decides on these files for some ``binds``. ``skipped`` has the names under ``skip_mounts``.
     """

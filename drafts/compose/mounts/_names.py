@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable
 
 from ....errors import InputError
-from ....rules import MAX_NAME, File, name_problem
+from ....rules import MAX_NAME, EmbeddedFile, name_problem
 from ....rules.hosting._data_layout import has_database_name
 from .._folder import Folder
 from .._reader import ComposeReader
@@ -104,7 +104,7 @@ def may_be_folder(project: Folder, name: str) -> bool:
         return not is_file_name(name, name)
 
 
-def is_data(name: str, file: File) -> bool:
+def is_data(name: str, file: EmbeddedFile) -> bool:
     """Guess whether a program writes to a file."""
     return not file.content or has_database_name(name) or name.endswith(".log")
 

@@ -5,7 +5,7 @@ from ipaddress import IPv4Address
 
 from ....common.address import CONTAINER_RESOLVER
 from ....common.words import brief
-from ....rules import File
+from ....rules import EmbeddedFile
 from ....rules.hosting._data_layout import find_mountpoint
 from ...placement._network import LOCAL_RANGES
 from .._project import DOCKERS_RESOLVER, RESOLV_CONF, Service
@@ -29,7 +29,7 @@ def read_dns(reader: ComposeReader, service: Service, mountpoints: Iterable[str]
         reason = "apps reach only public IPv4 addresses, so the name server of the node stands in"
         reader.note(service.part.get("dns"), f"{brief(', '.join(closed))} is left out: {reason}")
     if lines != _DEFAULT:
-        service.files[RESOLV_CONF] = File("".join(f"{line}\n" for line in lines).encode())
+        service.files[RESOLV_CONF] = EmbeddedFile("".join(f"{line}\n" for line in lines).encode())
 
 
 def _read_words(reader: ComposeReader, service: Service, key: str) -> list[str]:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ....common.words import brief
 from ....errors import InputError
-from ....rules import MAX_FILES_BYTES, File, find_mountpoint
+from ....rules import MAX_FILES_BYTES, EmbeddedFile, find_mountpoint
 from ....rules.hosting._data_layout import SINGLE_FILE
 from ....rules.reservation._files import BLOCK_SIZE, MAX_PROJECT_BYTES, MAX_PROJECT_FILES, FileVersion
 from .._folder import LocalFile, joined
@@ -126,7 +126,9 @@ class UploadPlanner:
         self._copies.choose_modes(bind, local)
         surveyed = deployed.survey(volume.name) if digest else None
         sent = surveyed.sent if surveyed else {}
-        files: dict[str, LocalFile | File | FileVersion] = {path or SINGLE_FILE: file for path, file in local.items()}
+        files: dict[str, LocalFile | EmbeddedFile | FileVersion] = {
+            path or SINGLE_FILE: file for path, file in local.items()
+        }
         if kind == "folder":
             files |= self._list_kept(bind, sent, local)
         folders = [path for path in listing.empty_folders if not f"{path}/".startswith(hidden)]
@@ -139,11 +141,11 @@ class UploadPlanner:
 
     def _list_kept(
         self, bind: BindMount, sent: Mapping[str, FileVersion], local: Mapping[str, LocalFile]
-    ) -> dict[str, File | FileVersion]:
+    ) -> dict[str, EmbeddedFile | FileVersion]:
         """Return the files that stay in an upload although this computer lacks them."""
         start = f"{bind.target}/"
         contents = self._reader.deployed.contents.get(bind.service.name, {})
-        earlier: dict[str, File | FileVersion] = dict(sent)
+        earlier: dict[str, EmbeddedFile | FileVersion] = dict(sent)
         earlier |= {path.removeprefix(start): contents[path] for path in contents.keys() & bind.sent}
         gone = {joined(bind.name or "", path): path for path in earlier.keys() - local.keys()}
         return {gone[name]: earlier[gone[name]] for name in self._ignored.select_kept(bind, gone)}

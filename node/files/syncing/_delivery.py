@@ -37,7 +37,7 @@ class FileClash(RuntimeError):
 class FileDelivery:
     """Puts the files of the customer's project into the volumes of a container that is about to start.
 
-    The files of one version. ``options`` are unsealed; ``volumes`` are by id.
+    ``options`` are unsealed; ``volumes`` are by id.
 
     Call `refuse_clashes` and `fill_single_files` before podman mounts the volumes, and then `fill`.
     """

@@ -15,7 +15,7 @@ from typing import Literal
 
 import msgspec
 
-from ....rules import File
+from ....rules import EmbeddedFile
 from ....rules.hosting._data_layout import DATABASE_HEAD, RECORD_FOLDER, SIDE_SUFFIXES, is_database, is_within
 from ....rules.reservation._files import FileVersion, describe_file, get_default_mode, is_private
 from ....rules.reservation._options import ConflictCause
@@ -199,7 +199,7 @@ class VolumeMerge:
             staged = stage(self.tree, path, iter(partial(content.read, CHUNK), b""), stat.S_IMODE(copy.stat().st_mode))
         if is_first or self.is_as_placed(path):
             self.forget(path)
-            self._make_way(path, describe_file(File(copy.read_bytes())).digest if not is_written else ABSENT)
+            self._make_way(path, describe_file(EmbeddedFile(copy.read_bytes())).digest if not is_written else ABSENT)
             self.tree.move(staged, path)
         else:
             self.tree.move(staged, self.choose_aside(path, "join"))

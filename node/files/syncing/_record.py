@@ -9,7 +9,7 @@ ABSENT = ""
 
 
 class RecordedConflict(msgspec.Struct, frozen=True):
-    """The stored record of a file in a volume on which the customer's project and the app disagreed."""
+    """The stored record of a file in a volume that both the customer's deploy and the running app have changed."""
 
     path: str
     cause: ConflictCause

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple, Self
 
-from ....rules import File
+from ....rules import EmbeddedFile
 from ....rules.reservation._files import FileVersion, describe_file
 
 
@@ -15,7 +15,7 @@ class SentFiles(NamedTuple):
     folders: Sequence[str] = ()  # the empty ones
 
     @classmethod
-    def of(cls, files: Mapping[str, File], folders: Sequence[str] = ()) -> Self:
+    def of(cls, files: Mapping[str, EmbeddedFile], folders: Sequence[str] = ()) -> Self:
         """Return files that are in memory."""
         versions = {path: describe_file(file) for path, file in files.items()}
         return cls(versions, lambda path, _version: iter([files[path].content]), folders)

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from .... import rules
-from ....client.status._ends import EndKind, decide_end
+from ....client.status._ends import ExpiryStage, decide_end
 from ....client.status._updates import advise_on_updates
 from ....common.words import DAY, as_sentence, count, date
 from ....engine import Role, sees_secrets
@@ -195,17 +195,17 @@ def _describe_expiry(page: PageRequest, case: ReservationState) -> Iterator[Page
     """Yield what follows now that the end of an app, or of a part, has passed."""
     end = decide_end(case)
     has_passed = end.paid_until <= page.deadline_time
-    if end.kind is EndKind.GATEWAY and has_passed:
+    if end.kind is ExpiryStage.GATEWAY and has_passed:
         note = f"Unless it is extended, it ends {date(end.deleted)}. The services and the data stay."
         yield _notice("Its gateway has expired", note, is_bad=True)
-    elif end.kind in (EndKind.EXPIRED, EndKind.PART_EXPIRED):
+    elif end.kind in (ExpiryStage.EXPIRED, ExpiryStage.PART_EXPIRED):
         note = f"Extend it before {date(end.deleted)}, and it starts again. The added time counts from its old end."
         if successor_id := read_successor_id(page.site.context, case):
             note = f"Reservation {successor_id} has replaced it, so it needs no extension."
         farmers = " and ".join(map(page.person, end.expired))
-        what = "It" if end.kind is EndKind.EXPIRED else f"The part at {farmers}"
+        what = "It" if end.kind is ExpiryStage.EXPIRED else f"The part at {farmers}"
         yield _notice(f"{what} has expired, and its data is erased in {page.left(end.deleted)}", note, is_bad=True)
-    elif end.kind is EndKind.AHEAD and has_passed:
+    elif end.kind is ExpiryStage.AHEAD and has_passed:
         awaited = "an answer" if costs_nothing(case) else "the payment"
         fate = "stops" if case.terms.grace else "is deleted"
         yield _notice("Its end has passed", f"Without {awaited}, it {fate} in {page.left(end.stops)}.", is_bad=True)

@@ -16,7 +16,7 @@ _NOT_SETTINGS = ("workload_id", "flist", "network_connection", "attempt", "pull"
 
 
 class _ServiceVersion(NamedTuple):
-    """The image and the settings that a service has in one revision."""
+    """The image and settings of an app's service in one revision, which the dashboard compares to find rollbacks."""
 
     settings: list[tuple[str, object]]
     image: str

@@ -8,7 +8,7 @@ from ....apps._guards import warn_of_deleted_backups, warn_of_unsaved_data
 from ....client.status._wal import warn_of_shared_logs
 from ....common.words import DAY, date
 from ....errors import Conflict, InputError
-from ....rules import PURPOSE_OF, Answered, Approval, Purpose, ReservationState
+from ....rules import PURPOSE_OF, Approval, ExtensionSigned, Purpose, ReservationState
 from ..change._review import revision_page
 from ..page._labels import line_of
 from ..page._money import (
@@ -145,7 +145,7 @@ def _write_command(case: ReservationState, purpose: Purpose, tid: int, number: i
         if tid == case.reservation.customer_tid:  # the customer's --until would ask for that end
             return command
     elif tid in case.farmers and tid != case.reservation.customer_tid:
-        # Once the co-signers have agreed, the usual command would confirm the payment for her.
+        # Once the co-signers have agreed, the usual command would confirm the payment for the farmer.
         command = f"reservation sign {purpose} {reservation_id}"
     return f'{command} --until "{datetime.fromtimestamp(until, UTC):%Y-%m-%d %H:%M:%S}"'
 
@@ -212,7 +212,7 @@ def _asked(page: PageRequest, case: ReservationState, purpose: Purpose) -> tuple
     tid = page.number("as") or (page.caller.tid if page.caller.tid in asked else next(iter(asked), 0))
     try:
         if purpose is Purpose.extend_paid and 0 < (number := page.number("request")) < len(case.terms.requests):
-            answered = Answered(purpose, Approval(tid, number, "?", now), case.terms.requests[number - 1].until)
+            answered = ExtensionSigned(purpose, Approval(tid, number, "?", now), case.terms.requests[number - 1].until)
             after = rules.apply(case, answered, now).case
         else:
             after = rules.with_signature(case, purpose, tid, now, until=page.number("until")) if tid else case

@@ -74,7 +74,7 @@ class PartDiff(NamedTuple):
 
 
 class _Field(NamedTuple):
-    """A field of a workload that the review of a revision compares."""
+    """A workload's field as a label and lines of text, for the dashboard's diff of a revision."""
 
     label: str
     lines: Sequence[str]

@@ -329,7 +329,7 @@ class _Cost(NamedTuple):
 
 
 class _Signer(NamedTuple):
-    """Somebody who has signed a revision, or has to."""
+    """A row on the dashboard's review page of a revision: a user who has signed it, or still has to."""
 
     mark: str
     name: str

@@ -28,7 +28,7 @@ _LIKE_THOUSANDS = re.compile(r"[1-9][0-9]*\.[0-9]{3}")
 
 
 class _FarmChanges(TypedDict, total=False):
-    """The arguments of `farms_edit` that the form can set."""
+    """The changes to a farm's details and prices from the dashboard's farm form, as arguments of `farms_edit`."""
 
     name: str
     location: Mapping[str, str]

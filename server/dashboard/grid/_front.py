@@ -30,7 +30,7 @@ _SMALL_DISK = 5
 
 
 class FarmAdvert(NamedTuple):
-    """A farm with capacity for a small app, and its prices for 30 days."""
+    """An entry on the dashboard's front page: a farm with capacity for a small app, and its prices for 30 days."""
 
     farm: str
     farmer: str
@@ -45,7 +45,7 @@ class FarmAdvert(NamedTuple):
 
 
 class _Gateway(NamedTuple):
-    """A gateway that the front page can suggest, with its rank."""
+    """A gateway node whose price for a web address the dashboard's front page can show, with its sort key."""
 
     node: NodeCapacity
     farmer_tid: int

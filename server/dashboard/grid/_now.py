@@ -37,8 +37,8 @@ _MAX_NEWS = 7
 _MAX_EVENTS = 5000  # that are searched for news; most can be the progress of pulls
 
 
-class ActorRow(NamedTuple):
-    """A row of the operator's page: a person or a node that has to act."""
+class PendingActionRow(NamedTuple):
+    """A row on the operator's dashboard page "Now": a person or node that has to act, with the task and deadline."""
 
     icon: str  # the name of the icon
     who: str
@@ -100,7 +100,7 @@ def _otherwise(page: PageRequest, actor: AttentionActor, first: ReservationState
     return f"{does} in {page.left(actor.until)}"
 
 
-def _actor(page: PageRequest, actor: AttentionActor) -> ActorRow:
+def _actor(page: PageRequest, actor: AttentionActor) -> PendingActionRow:
     """Return a row of the list of people and nodes that have to act."""
     if actor.nodes:
         return _farmer(page, actor)
@@ -114,7 +114,7 @@ def _actor(page: PageRequest, actor: AttentionActor) -> ActorRow:
         does = f"has not reported; {count(actor.number, 'reservation')} {waits} it"
         name = f"node {page.node(actor.who)}"
         link = node_path(actor.who)
-        return ActorRow("node", name, does, (), note, delay, is_urgent=True, link=link)
+        return PendingActionRow("node", name, does, (), note, delay, is_urgent=True, link=link)
     cases = page.cases(actor.reservations[:_MAX_TITLES])
     name = page.person(int(actor.who))
     free = [is_free(case, int(actor.who)) for case in cases] if kind.free else []
@@ -132,7 +132,7 @@ def _actor(page: PageRequest, actor: AttentionActor) -> ActorRow:
     if purpose and actor.who == str(page.caller.tid):
         link = task_path(cases[0], purpose, page.caller.tid)
         button = "Sign…"
-    return ActorRow(
+    return PendingActionRow(
         icon="coin" if kind.is_about_money else "person",
         who=name,
         does=one if actor.number == 1 else several.format(actor.number),
@@ -152,7 +152,7 @@ def _label(page: PageRequest, case: ReservationState) -> str:
     return f"{line_of(case)}: {doing.word}, {ending.verb} {date(ending.time)}" if ending else line_of(case)
 
 
-def _failure(page: PageRequest, name: str, case: ReservationState) -> ActorRow:
+def _failure(page: PageRequest, name: str, case: ReservationState) -> PendingActionRow:
     """Return the row of a customer whose workload failed, or went back to its earlier version."""
     first = first_failure(items_of(page, case))
     kind, message, word = (
@@ -161,14 +161,14 @@ def _failure(page: PageRequest, name: str, case: ReservationState) -> ActorRow:
     message = one_line(message, _MAX_MESSAGE_LENGTH) or "the node gave no reason"
     link = f"/reservations/{case.reservation.id}"
     does = TASK_KINDS["look"].one.format(noun_of(kind), word)
-    return ActorRow(kind, name, does, (), message, word, is_urgent=True, link=link)
+    return PendingActionRow(kind, name, does, (), message, word, is_urgent=True, link=link)
 
 
-def _farmer(page: PageRequest, actor: AttentionActor) -> ActorRow:
+def _farmer(page: PageRequest, actor: AttentionActor) -> PendingActionRow:
     """Return the row of a farmer whose nodes are unapproved or offline."""
     kind = TASK_KINDS[actor.does]
     names = sorted((f"node {page.node(node_id)}" for node_id in actor.nodes[:_MAX_TITLES]), key=natural_key)
-    return ActorRow(
+    return PendingActionRow(
         icon="node",
         who=page.person(int(actor.who)),
         does=kind.one if actor.number == 1 else kind.several.format(actor.number),

@@ -34,7 +34,7 @@ _Fields = dict[str, Any]
 
 
 class CopyLink(NamedTuple):
-    """A reference from a service, disk or database in the order form to the earlier workload that it copies."""
+    """Links a part of the form "Order again" to the earlier workload, whose settings and sealed secrets it keeps."""
 
     like: str  # the earlier workload id; empty for a new part
     secrets: Sequence[str] = ()  # the sealed variables that it keeps

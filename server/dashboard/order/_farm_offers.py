@@ -43,7 +43,7 @@ class FarmOffer(NamedTuple):
 
 
 class FarmOffers:
-    """The farms that can run an order: free ones first, then the cheapest, and those without prices last.
+    """The farms that the dashboard's order form offers: free ones first, then the cheapest, and unpriced ones last.
 
     Prices in different currencies cannot be compared, so the most common currency comes first.
 

@@ -156,7 +156,7 @@ class OrderForm(ABC):
                 tid = person_of(context, typed["signer"])
                 for purpose in found if typed["signs"] == "both" else {typed["signs"]} & found.keys():
                     found[purpose].append(tid)
-        if found["delete"] and self.once["customer_deletes"]:  # without signers, she deletes it anyway
+        if found["delete"] and self.once["customer_deletes"]:  # without signers, the customer deletes it anyway
             found["delete"].insert(0, customer_tid)
         requests: dict[str, object] = {}
         for purpose, name, minimum in (("provision", "agree", 0), ("delete", "delete", 1)):

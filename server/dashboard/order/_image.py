@@ -29,7 +29,7 @@ _MIN_MILLICORES = 10
 
 @dataclass(kw_only=True)
 class _Container(drafts.ContainerRequirements):
-    """The requirements of a container that was typed into the order form, which may copy an earlier one."""
+    """The image, sizes and disks of a container, as typed into the dashboard's order form or taken from an old app."""
 
     likes: list[str] = field(default_factory=list)  # the earlier disk for each mount
     usual_folder: str = DATA_FOLDER  # of its first disk

@@ -20,7 +20,7 @@ _NOBODY = 0  # the customer for whom names are checked, so that her own apps kee
 
 
 class Suggestions:
-    """The images, names and sizes that the order form suggests.
+    """Fills in the web address and the port of the dashboard's order form, until the customer types other values.
 
     Attributes:
         last: the values of the hidden fields, by the names of the visible ones.

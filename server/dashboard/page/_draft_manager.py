@@ -27,13 +27,13 @@ def calls_of(page: PageRequest) -> Manager:
 
 
 class _FoundNodes(msgspec.Struct):
-    """The reply of ``nodes_find``."""
+    """The nodes that match a search, in the shape of the reply of ``nodes_find``, for orders made in the dashboard."""
 
     nodes: list[FoundNode]
 
 
 class _DraftManager(CallProxy):
-    """The dashboard's stand-in for a workload manager while it drafts an order.
+    """The stand-in for the workload manager's API with which the dashboard prepares an unsigned order or revision.
 
     Makes calls as the user of a page, and finds nodes in one snapshot of the directory.
     """

@@ -5,7 +5,6 @@ from typing import NamedTuple
 
 from .... import rules
 from ....client.status._exits import Uptime, explain_uptime
-from ....client.status._wal import read_left_logs
 from ....common.words import count
 from ....engine import sees_secrets
 from ....rules import NextAction, ReservationState, WorkloadKind, WorkloadRef, WorkloadStatus
@@ -59,7 +58,7 @@ class WorkloadRow(NamedTuple):
     @property
     def has_left_log(self) -> bool:
         """Whether its node has refused a change, as that would lose the log of a database."""
-        return bool(read_left_logs(self.message))
+        return bool(self.status.left_logs)
 
     @property
     def word(self) -> str:

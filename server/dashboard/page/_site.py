@@ -93,20 +93,20 @@ def path_of(request: HttpRequest) -> str:
 
 
 class Redirect(Exception):
-    """Raised by a page to redirect the browser to the path in its argument."""
+    """Raised by the code of a dashboard page to redirect the browser to the path in the exception's argument."""
 
 
 @dataclass
 class Download(Exception):
-    """Raised by a page to send a file instead of HTML."""
+    """Raised by the code of a dashboard page to send the browser a file, such as a CSV export, instead of HTML."""
 
     name: str
     text: str
     media_type: str = "text/csv"
 
 
-class Location(NamedTuple):
-    """The farm, town and farmer of a node. Unknown values are empty or 0."""
+class NodeLocation(NamedTuple):
+    """The farm, town and farmer of a node, as the dashboard shows them. Unknown values are empty or 0."""
 
     farm: str = ""
     town: str = ""
@@ -114,7 +114,7 @@ class Location(NamedTuple):
 
 
 class PageRequest:
-    """A request for a page: its caller, its form, and caches that last while it is rendered.
+    """An HTTP request for a dashboard page: its user, its submitted form, and caches that last while it is rendered.
 
     Code and templates call it ``page``.
     """
@@ -282,15 +282,15 @@ class PageRequest:
         except NotFound:
             return ""
 
-    def _location(self, node_id: str) -> Location:
+    def _location(self, node_id: str) -> NodeLocation:
         directory = self.site.context.directory
         try:
             farm = directory.get_farm(directory.get_node(node_id).farm_id)
         except NotFound:
-            return Location()
+            return NodeLocation()
         location: documents.Location | None = getattr(farm, "location", None)  # the host's own directory may have none
         town = ", ".join(filter(None, (location.city, location.country))) if location else ""
-        return Location(isolated(getattr(farm, "name", "")), isolated(town), farm.threebot_id)
+        return NodeLocation(isolated(getattr(farm, "name", "")), isolated(town), farm.threebot_id)
 
     def has_node(self, node_id: str) -> bool:
         """Return whether a node is still in the directory, and so has a page."""

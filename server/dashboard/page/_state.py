@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 from .... import rules
-from ....client.status._ends import EndKind, decide_end
+from ....client.status._ends import ExpiryStage, decide_end
 from ....common.words import date, span
 from ....errors import Conflict
 from ....rules import NextAction, ReservationState, Retried, WorkloadStatus
@@ -32,7 +32,7 @@ _MAX_REASON_LENGTH = 200
 
 
 class StateBadge(NamedTuple):
-    """The state of an app or of one of its workloads. The macro in ``state.html`` renders it."""
+    """The dashboard's badge for the state of an app or a workload, with a reason. ``state.html`` renders it."""
 
     kind: RunState
     reason: str = ""  # a clause in one line, without a full stop; empty if all is well
@@ -112,9 +112,9 @@ def app_ending(page: PageRequest, case: ReservationState) -> EndLabel | None:
     if case.state is not NextAction.deploy:
         return None
     end = decide_end(case)
-    if end.kind in (EndKind.SUSPENDED, EndKind.EXPIRED):
+    if end.kind in (ExpiryStage.SUSPENDED, ExpiryStage.EXPIRED):
         return EndLabel("to be erased", end.deleted)
-    if end.kind is EndKind.PART_EXPIRED:
+    if end.kind is ExpiryStage.PART_EXPIRED:
         return EndLabel("a part to be erased", end.deleted)
     when = min(end.paid_until, end.stops)
     return EndLabel("ends", when) if when < end.paid_until or page.shows_end(case) else None
@@ -123,14 +123,14 @@ def app_ending(page: PageRequest, case: ReservationState) -> EndLabel | None:
 def describe_end(page: PageRequest, case: ReservationState) -> str:
     """Return when a deployed app ends, or when it loses its data if it has expired."""
     end = decide_end(case)
-    if end.kind is EndKind.SUSPENDED:
+    if end.kind is ExpiryStage.SUSPENDED:
         return f"it is suspended, and its data is erased {date(end.deleted)}"
-    if end.kind is EndKind.GATEWAY:
+    if end.kind is ExpiryStage.GATEWAY:
         return f"its gateway is paid until {date(end.paid_until)}, and the rest for longer"
-    if end.kind is EndKind.AHEAD:
+    if end.kind is ExpiryStage.AHEAD:
         when = min(end.paid_until, end.stops) if end.paid_until > page.deadline_time else end.stops
         return f"it ends {date(when)}, in {page.left(when)}"
-    what = "it" if end.kind is EndKind.EXPIRED else "a part"
+    what = "it" if end.kind is ExpiryStage.EXPIRED else "a part"
     return f"{what} expired {date(end.paid_until)}, and its data is erased {date(end.deleted)}"
 
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from .... import rules
-from ....client.status._ends import EndKind, decide_end
+from ....client.status._ends import ExpiryStage, decide_end
 from ....common.words import as_sentence, date, span
 from ....models.replies import AttentionActor
 from ....rules import PURPOSE_OF, SIGNING, Payment, PaymentState, Purpose, ReservationState, WorkloadKind
@@ -26,7 +26,7 @@ WENT_BACK = "Look at what went back to its earlier revision"
 
 
 class TaskItem(NamedTuple):
-    """A row of a person's list of what to do."""
+    """A row in the dashboard's list "Waiting for you": one thing that a user has to do, with its button."""
 
     icon: str
     head: str
@@ -41,7 +41,7 @@ class TaskItem(NamedTuple):
 
 
 class TaskList(NamedTuple):
-    """A person's most urgent tasks, and the number of all. The macro in ``waiting.html`` renders it."""
+    """The dashboard's list of a user's most urgent to-dos, with their total count. ``waiting.html`` renders it."""
 
     tasks: Sequence[TaskItem]
     number: int
@@ -174,17 +174,17 @@ def _end(page: PageRequest, case: ReservationState) -> TaskItem:
     name = line_of(case)
     end = decide_end(case)
     then = f"Its data is erased in {page.left(end.deleted)}."
-    if end.kind is EndKind.AHEAD:
+    if end.kind is ExpiryStage.AHEAD:
         head = f"{name} ends in {page.left(end.stops)}"
         data = present(case).reservation.data_reservation
         then = f"Then {describe_grace(case)}." if data.volumes or data.zdbs else "Then it stops."
-    elif end.kind is EndKind.GATEWAY:
+    elif end.kind is ExpiryStage.GATEWAY:
         head = f"The gateway of {name} ends in {page.left(end.deleted)}"
         then = "Its services and its data stay."
-    elif end.kind is EndKind.SUSPENDED:
+    elif end.kind is ExpiryStage.SUSPENDED:
         head = f"{name} is suspended"
     else:
-        head = f"{name} has expired" if end.kind is EndKind.EXPIRED else f"A part of {name} has expired"
+        head = f"{name} has expired" if end.kind is ExpiryStage.EXPIRED else f"A part of {name} has expired"
     if can_extend(case):
         price = "" if costs_nothing(case) else monthly_price(case)
         more = f"30 more days cost {price}." if price else "It is not renewed."

@@ -19,7 +19,7 @@ function offerUpload() {
 addEventListener("page", offerUpload);
 offerUpload();
 
-// With this secret, the server recognises the sealed values of a file that she has pasted before.
+// With this secret, the server recognises the sealed values of a file that the customer has pasted before.
 async function sendDigestKey() {
   const seed = await findSeed($("#file").dataset.key);
   if (!seed) return;
@@ -31,13 +31,14 @@ if (canSign && $("#file")) sendDigestKey();
 // Prices that are on their way would undo a newer choice. Each input asks for them again.
 addEventListener("input", ({target}) => target.closest("#order") && htmx.trigger("#places", "htmx:abort"));
 
-// The server chooses another farm or port if hers no longer fits. What she has once clicked would not follow by itself.
+// The server chooses another farm or port if the customer's no longer fits.
+// What the customer has once clicked would not follow by itself.
 addEventListener("page", () => {
   for (const farm of $$("#places [type=radio]")) farm.checked = farm.defaultChecked;
   for (const option of $$("#country option, #to option")) option.selected = option.defaultSelected;
 });
 
-// The web address and the port follow the image and the name, until she types into them. See _suggestions.py.
+// The web address and the port follow the image and the name, until the customer types into them. See _suggestions.py.
 const OWN = "-";
 addEventListener("input", ({target}) => {
   const last = $$("[data-field]").find(hidden => hidden.dataset.field === target.id);

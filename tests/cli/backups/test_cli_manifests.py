@@ -1,4 +1,4 @@
-"""A snapshot that was taken after a failed deploy brings the app back as it ran, from texts that she has signed."""
+"""A snapshot that was taken after a failed deploy brings the app back as it ran, from the customer's signed texts."""
 
 import msgspec
 import pytest

@@ -1,4 +1,4 @@
-"""`restore` brings an app back with her key alone: in place, as a copy, or on another node."""
+"""`restore` brings an app back with the customer's key alone: in place, as a copy, or on another node."""
 
 from datetime import UTC, datetime, timedelta, timezone
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""She knows her way back before she needs it. `tests/node/containers/test_node_updates.py` has real nodes."""
+"""A customer knows the way back in advance. `tests/node/containers/test_node_updates.py` has real nodes."""
 
 import json
 

@@ -161,7 +161,9 @@ def requests(monkeypatch):
 
     def run(request, *_, **__):
         sent.append(request)
-        raise ssh_protocol.error_of("input", "the node does not understand the request: Object contains unknown field")
+        raise ssh_protocol.error_of(
+            "input", "the node does not understand the request: Object contains unknown field", 1
+        )
 
     monkeypatch.setattr("workloadmanager.apps.RemoteWorkload.routes", [])
     monkeypatch.setattr("workloadmanager.apps.RemoteWorkload.connect", lambda *_: Connection(gwid="1-2", run=run))

@@ -1,4 +1,4 @@
-"""A writable folder with her files becomes a volume, also one of which an earlier version has made a copy."""
+"""A writable folder with the customer's files becomes a volume, also one that an earlier version has copied."""
 
 import re
 import shutil
@@ -48,7 +48,7 @@ def rent_with_copies(shop):
 
 
 def make_planner(shop):
-    """The planner of the dashboard, which has neither her key nor her files."""
+    """The planner of the dashboard, which has neither the customer's key nor the project's files."""
     base = drafts.read_present(shop.manager, 1, None)
     return apps.Planner(shop.manager, base, base.reply.reservation.epoch)
 

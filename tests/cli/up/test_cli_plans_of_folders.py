@@ -1,4 +1,4 @@
-"""A plan says beforehand what becomes of her files in a volume, and of what the app has written to them."""
+"""A plan says beforehand what becomes of the customer's files in a volume, and of the app's changes to them."""
 
 import pytest
 from support.composing import service_with
@@ -25,7 +25,7 @@ def plan(shop, command="up"):
 
 
 def read_check(shop):
-    """The revision at which the node has to compare her files, and where these may replace those of the app."""
+    """The revision at which the node has to compare the customer's files, and where these may replace the app's."""
     return shop.options("web").files_revision, shop.options("web").overwrites
 
 

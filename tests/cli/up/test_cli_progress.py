@@ -6,7 +6,8 @@ import sys
 import pytest
 from support.revisions import LATE
 
-from workloadmanager.errors import printable
+from workloadmanager.client.agent._types import NodeMessage, facts_of
+from workloadmanager.errors import InputError, printable
 from workloadmanager.rules import options_in
 from workloadmanager.signing import sign_result
 
@@ -36,7 +37,7 @@ def report(shop, monkeypatch):
             for workload in shop.manager.workloads_list(node_id=NODE.node_id, cursor=2).workloads:
                 is_web = options_in(workload.content).name == "web"
                 if is_web and left:
-                    shop.manager.workload_progress(gwid=workload.workload_id, message=left.pop(0))
+                    shop.manager.workload_progress(gwid=workload.workload_id, message=left[0], **facts_of(left.pop(0)))
                 else:
                     send_result(shop, workload.workload_id, failure if is_web else "")
 
@@ -58,6 +59,11 @@ def use_terminal(monkeypatch):
     return use
 
 
+def pulled(done):
+    pull = {"image": "docker.io/library/nginx:1.27", "done": done, "total": 70}
+    return NodeMessage(f"{PULL}: {done}.0 of 70.0 MiB", pull=pull)
+
+
 def send_result(shop, gwid, failure):
     result = {"state": 0 if failure else 1, "message": failure, "data_json": ""}
     result["signature"] = sign_result(NODE, **result)
@@ -71,7 +77,7 @@ def split_frames(output):
 
 
 def test_a_pipe_gets_each_step_at_once_and_the_bytes_every_ten_seconds(shop, report):
-    report(PULL, *(f"{PULL}: {done}.0 of 70.0 MiB" for done in range(15)), "starting")
+    report(PULL, *(pulled(done) for done in range(15)), "starting")
     finished = shop.up()
     assert [line for line in finished.out.splitlines() if re.match(r"1/\w+: ", line)] == [
         f"1/web: {PULL} (1 s)",
@@ -86,7 +92,7 @@ def test_a_pipe_gets_each_step_at_once_and_the_bytes_every_ten_seconds(shop, rep
 
 def test_json_has_no_progress_even_on_a_terminal(shop, report, use_terminal):
     use_terminal()
-    report(f"{PULL}: 35.0 of 70.0 MiB")
+    report(pulled(35))
     finished = shop.up("--json")
     assert finished.document["outcome"] == "running"
     assert finished.err == ""
@@ -106,7 +112,7 @@ def test_a_dumb_terminal_gets_plain_lines(shop, report, use_terminal):
 )
 def test_a_terminal_of_any_width_has_one_line_for_each_service(shop, report, use_terminal, columns, state):
     use_terminal(columns)
-    report(PULL, f"{PULL}: 35.0 of 70.0 MiB")
+    report(PULL, pulled(35))
     frames = split_frames(shop.up().err)
     _, web, db = frames[2]
     assert re.fullmatch(rf". 1/web +{state} +2 s", web)
@@ -163,3 +169,11 @@ def test_up_waits_for_a_late_service_only_at_a_terminal_or_within_its_timeout(
         use_terminal()
     finished = shop.up(f"--timeout {timeout}", status=status)
     assert "web may be migrating" in finished.out + finished.err
+
+
+@pytest.mark.parametrize("wrong", [{"done": 9, "total": 0}, {"done": 71}, {"done": -1}, {"total": "70"}, {"image": 1}])
+def test_an_impossible_pull_is_refused(shop, wrong):
+    shop.up("--timeout 0", 1)
+    gwid = shop.manager.workloads_list(node_id=NODE.node_id, cursor=2).workloads[-1].workload_id
+    with pytest.raises(InputError, match="pull: must have an image"):
+        shop.manager.workload_progress(gwid=gwid, message="x", pull={"image": "a", "done": 1, "total": 70} | wrong)

@@ -1,4 +1,4 @@
-"""Which mounts get the real folders of her own server, and how they keep them."""
+"""Which mounts get the real folders of the customer's own server, and how they keep them."""
 
 import pytest
 from support.composing import problems_of, project_of

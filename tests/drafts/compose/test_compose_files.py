@@ -8,7 +8,7 @@ from support.composing import one, problems_of, project_of, service_with
 
 from workloadmanager.drafts import Choices, compose_file_in, folder_at
 from workloadmanager.drafts.compose import read_project_spec
-from workloadmanager.rules import File
+from workloadmanager.rules import EmbeddedFile
 
 
 @pytest.fixture
@@ -69,7 +69,7 @@ def test_local_files_are_copied_as_they_are_and_sealed(folder):
     (folder / "current").symlink_to("conf/sites")
     mounts = f"volumes: ['./conf:/etc/app:ro', './current/a.conf:/a.conf', '{folder}/conf/run.sh:/run.sh:ro']"
     project = project_of(service_with(mounts), folder_at(folder))
-    conf, script = File(b"\xff $HOME\r\n", 0o644), File(b"", 0o700)
+    conf, script = EmbeddedFile(b"\xff $HOME\r\n", 0o644), EmbeddedFile(b"", 0o700)
     files = {"/a.conf": conf, "/etc/app/run.sh": script, "/etc/app/sites/a.conf": conf, "/run.sh": script}
     assert read_project_spec(project).workloads[0].options.secret == {"files": files}
     assert (project.files, project.notes) == (["current/a.conf", "conf/run.sh", "conf/sites/a.conf"], [])
@@ -78,7 +78,7 @@ def test_local_files_are_copied_as_they_are_and_sealed(folder):
 def test_a_mount_hides_what_another_has_below_it():
     files = {"site/a": "1", "site/b": "2", "site/cache/c": "3", "other": "4"}
     service = one("volumes: [./other:/site/b, /site/cache, ./site:/site]", files)
-    assert service.files == {"/site/a": File(b"1"), "/site/b": File(b"4")}
+    assert service.files == {"/site/a": EmbeddedFile(b"1"), "/site/b": EmbeddedFile(b"4")}
 
 
 def test_a_copied_file_that_looks_like_data_is_said_to_be_no_volume():
@@ -101,10 +101,10 @@ def test_configs_and_secrets_are_files():
         service_with(uses) + declared, {"a.ini": "i", "key": "k"}, environ={"WHO": "you", "TOKEN": "t"}
     )
     assert project.services["web"].files == {
-        "/motd": File(b"hi you"),
-        "/etc/a.ini": File(b"i", 0o440),
-        "/run/secrets/key": File(b"k"),
-        "/run/secrets/t": File(b"t"),
+        "/motd": EmbeddedFile(b"hi you"),
+        "/etc/a.ini": EmbeddedFile(b"i", 0o440),
+        "/run/secrets/key": EmbeddedFile(b"k"),
+        "/run/secrets/t": EmbeddedFile(b"t"),
     }
     assert project.shell_variables == ["TOKEN", "WHO"]
 

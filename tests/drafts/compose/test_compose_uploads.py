@@ -13,7 +13,7 @@ from workloadmanager.drafts.building._folders import pack_folders
 from workloadmanager.drafts.building._key_files import KeyDetector
 from workloadmanager.drafts.compose import read_project_spec
 from workloadmanager.drafts.compose._project import VolumeFiles
-from workloadmanager.rules import File
+from workloadmanager.rules import EmbeddedFile
 from workloadmanager.rules.reservation._files import MAX_PROJECT_BYTES, describe_file
 
 LARGE = "x" * 200_000
@@ -55,7 +55,7 @@ def running(*sent, has_data, **more):
         volumes={"data.folder"},
         mounts={"web": {"/data": "data.folder"}},
         files={"web": paths},
-        contents={"web": dict.fromkeys(paths, File(b"sent"))},
+        contents={"web": dict.fromkeys(paths, EmbeddedFile(b"sent"))},
         filled={"web": {"/data": paths}} if sent else {},
         filled_volumes={"data.folder"} if sent else (),
         survey=lambda _: VolumeFiles({}, has_data),
@@ -150,7 +150,7 @@ def test_an_edit_that_keeps_the_size_and_the_time_of_a_file_is_seen(clone, monke
         clone.write({"data/page": "two"})
     os.utime(clone.path / "data/page", ns=(before.st_atime_ns, before.st_mtime_ns))
     clone.read()
-    assert clone.packed[0].versions["page"] == describe_file(File(b"two"))
+    assert clone.packed[0].versions["page"] == describe_file(EmbeddedFile(b"two"))
 
 
 @pytest.mark.parametrize(("own", "sent"), [(0o600, 0o600), (0o664, 0o644), (0o777, 0o755), (0o666, 0o666)])
@@ -233,4 +233,4 @@ def test_a_clone_signs_the_same_upload_although_it_lacks_an_ignored_file_or_the_
 def test_a_folder_that_has_grown_too_large_in_a_clone_takes_the_sealed_ignored_files_along(clone):
     clone.write({".gitignore": "*.conf", "data/photo": LARGE})
     clone.read(running("private.conf", has_data=False))
-    assert clone.packed[0].versions["private.conf"] == describe_file(File(b"sent"))
+    assert clone.packed[0].versions["private.conf"] == describe_file(EmbeddedFile(b"sent"))

@@ -242,8 +242,8 @@ def test_a_container_waits_only_for_those_on_its_node(world):
 def test_what_was_sealed_joins_the_other_options():
     login = {"username": "alice", "password": "hunter2"}
     hidden = {"command": [], "files": {"/b": FILE}, "registry_login": login}
-    whole = unsealed(hidden, name="db", files={"/a": rules.File(b"")})
-    files = {"/a": rules.File(b""), "/b": rules.File(b"hi")}
+    whole = unsealed(hidden, name="db", files={"/a": rules.EmbeddedFile(b"")})
+    files = {"/a": rules.EmbeddedFile(b""), "/b": rules.EmbeddedFile(b"hi")}
     assert whole == rules.WorkloadOptions(
         DB, "db", command=(), files=files, registry_login=rules.RegistryLogin(**login)
     )
@@ -256,8 +256,8 @@ def test_what_was_sealed_joins_the_other_options():
         ("[]", {}, "sealed"),
         ({"user": "root"}, {}, "sealed.user"),
         ({"command": ["hunter2"]}, {"command": ("harmless",)}, "sealed.command"),
-        ({"files": {"/a": FILE}}, {"files": {"/a": rules.File(b"harmless")}}, "sealed.files"),
-        ({"files": {"/b": FILE}}, {"files": {"/a": rules.File(bytes(128 * 1024))}}, "sealed.files"),
+        ({"files": {"/a": FILE}}, {"files": {"/a": rules.EmbeddedFile(b"harmless")}}, "sealed.files"),
+        ({"files": {"/b": FILE}}, {"files": {"/a": rules.EmbeddedFile(bytes(128 * 1024))}}, "sealed.files"),
         ({"registry_login": {"username": "a:b", "password": "hunter2"}}, {}, "sealed.registry_login"),
     ],
 )

@@ -37,11 +37,13 @@ def problems_of(world, **reservation):
 def test_options_in_the_data_become_part_of_the_signed_text(world):
     reservation = world.register(order(world, NAMED))
     assert json.loads(reservation.json)["options"] == NAMED
-    assert rules.options_of(reservation.json)[1].files == {"/a": rules.File(b"hi")}
+    assert rules.options_of(reservation.json)[1].files == {"/a": rules.EmbeddedFile(b"hi")}
 
 
 def test_options_can_be_given_as_objects(world):
-    options = [rules.WorkloadOptions(DB, "db", files={"/a": rules.File(b"\xff")}, healthcheck=rules.Healthcheck())]
+    options = [
+        rules.WorkloadOptions(DB, "db", files={"/a": rules.EmbeddedFile(b"\xff")}, healthcheck=rules.Healthcheck())
+    ]
     assert list(rules.options_of(world.register(order(world, options)).json)) == options
 
 

@@ -44,7 +44,7 @@ def alice(grid):
 
 @pytest.fixture
 def url(alice):
-    """That of a REST server, whose login her shell has."""
+    """That of a REST server, whose login the customer's shell has."""
     alice.grid.laptop.environment |= LOGIN
     return RestServer(alice.grid.add_host(9)).url("alice")
 

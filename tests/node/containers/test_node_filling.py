@@ -1,4 +1,4 @@
-"""The rules by which her files enter a volume hold for any history, also if the node dies at any rename."""
+"""The rules by which the customer's files enter a volume hold for any history, also if the node dies at any rename."""
 
 import os
 import stat
@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from workloadmanager.node.containers._volume_populate import make_folder
 from workloadmanager.node.files.syncing._merge import VolumeMerge
 from workloadmanager.node.files.syncing._sent_files import SentFiles
-from workloadmanager.rules import File
+from workloadmanager.rules import EmbeddedFile
 from workloadmanager.rules.hosting._data_layout import RECORD_FOLDER
 
 PATHS = st.sampled_from(["a", "b", "conf/c"])
@@ -33,7 +33,7 @@ class Volume:
     def merge(self, version, files, service="web", services=("web", "worker")):
         filling = VolumeMerge(self.root, service, version, os.getuid())
         filling.take_over(services)
-        filling.merge(SentFiles.of({path: File(content) for path, content in files.items()}))
+        filling.merge(SentFiles.of({path: EmbeddedFile(content) for path, content in files.items()}))
         return filling.list_conflicts()
 
     def write(self, path, content):
@@ -88,7 +88,7 @@ def crashing_after(renames):
     )
 )
 def test_each_file_is_as_the_table_says_and_a_rollback_undoes_the_last_update(rounds):
-    """In each round, the program and then she write or delete some files, and the update crashes once."""
+    """In each round, the program and then the customer write or delete some files, and the update crashes once."""
     with new_volume() as volume:
         hers = {"a": b"hers"}
         volume.merge("first", hers)
@@ -207,7 +207,7 @@ def test_only_what_a_program_has_written_and_her_new_file_lacks_is_a_clash(volum
     volume.write("deleted", None)
     volume.write("app.db", DATABASE)
     second = dict.fromkeys([*first, "made", "new"], b"2") | {"fetched": b"program", "unchanged": b"1"}
-    digests = SentFiles.of({path: File(content) for path, content in second.items()}).digests
+    digests = SentFiles.of({path: EmbeddedFile(content) for path, content in second.items()}).digests
     assert VolumeMerge(volume.root, "web", "2", os.getuid()).list_clashes(digests) == ["written", "made"]
 
 

@@ -1,4 +1,4 @@
-"""Apps find names whenever their server does, also if its first name server is her own app."""
+"""Apps find names whenever their server does, also if its first name server is the owner's own app."""
 
 import time
 

@@ -1,4 +1,4 @@
-"""What her commands do to ports and networks on real nodes: restores, copies, moves, and the upgrade from 0.20."""
+"""What a customer's restores, copies and moves, and the upgrade from 0.20, do to real nodes' ports and networks."""
 
 import shlex
 

@@ -70,7 +70,7 @@ class Notes:
     def describe(
         self, name, mode="wal", path="/app/app.db", *, image="rows:1", mounts=(), more="", command="", file=""
     ):
-        """Add a writer to her file, or change it. ``file`` is the source of its database."""
+        """Add a writer to the customer's Compose file, or change it. ``file`` is the source of its database."""
         self.paths[name] = path
         self.acknowledged.setdefault(name, set())
         mounts = [f"{file or f'./{name}.db'}:{path}", *mounts]
@@ -82,7 +82,7 @@ class Notes:
         (self.home / "compose.yaml").write_text(f"name: choir\nservices:\n{services}volumes: {{files: }}\n")
 
     def remove(self, name):
-        """Take a writer out of her file, with the next `describe`, and return its rows."""
+        """Take a writer out of the customer's Compose file, with the next `describe`, and return its rows."""
         del self.paths[name], self._services[name]
         return self.acknowledged.pop(name)
 
@@ -144,7 +144,7 @@ class Notes:
 
 
 def make_sharing_notes(here, sizes=POOL, *options, program=COMMAND):
-    """Return her app on her own server, and the folder that this shares."""
+    """Return the customer's app on her own server, and the folder that this shares."""
     share = here.folder / "media"
     share.mkdir()
     os.chown(share, 1000, 1000)
@@ -402,7 +402,7 @@ def test_a_link_in_the_place_of_a_log_leads_to_nothing_of_the_node_and_other_fil
 
 
 def describe_migration(notes, file, table, then="true"):
-    """Give her file a job that adds a table to a database."""
+    """Give the customer's Compose file a job that adds a table to a database."""
     command = f"""[sh, -c, "sqlite3 /app/app.db 'create table if not exists {table} (n)' && {then}"]"""
     notes.describe_other("migrate", command, [f"{file}:/app/app.db"], more=", restart: 'no'")
 
@@ -709,7 +709,7 @@ def test_a_file_beside_a_database_gets_no_more_warning_once_its_folder_is_a_volu
 
 
 def prepare_folder_in_place_of_file(grid):
-    """Return her app with a mounted database. Her file already mounts the folder of that instead."""
+    """Return the customer's app with a mounted database. The Compose file already mounts the folder of that instead."""
     notes = Notes(grid(0))
     notes.grid.registry.push("example/rows:3", application("sqlite").but(Volumes={"/app": {}}))
     notes.describe("web", image="rows:3")

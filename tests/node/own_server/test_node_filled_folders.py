@@ -1,4 +1,4 @@
-"""Her files and a program's meet in the volume of a mounted folder: on a real node, and after one of 0.21.0."""
+"""A customer's files and a program's meet in a mounted folder's volume: on a real node, and after one of 0.21.0."""
 
 import re
 import shutil

@@ -1,6 +1,6 @@
 """Under podman, what a program writes through a mount stays. The same programs do the same here, on real nodes.
 
-One app has a mount of each shape: what her folder has at the source, times what the image has at the target.
+One app has a mount of each shape: what the customer has at the source, times what the image has at the target.
 """
 
 import itertools
@@ -31,7 +31,7 @@ FOLDERS = {
     "two": ["a/app.ini", "b/app.ini"],
     "database": ["app.db"],
 }
-"""The files in each kind of her folders."""
+"""The files in each kind of the customer's folders."""
 IN_IMAGE = ("nothing", "folder", "sample", "volume")
 DATA_FILES = ("empty.json", "rows.db")
 SETTINGS_FILES = ("config.json", "config.yaml", "settings.js", "app.conf")
@@ -75,7 +75,7 @@ WORK = Service(mounts=["./work:/work"])
 
 
 class Project:
-    """Her files in a folder, and the image and the services that mount them."""
+    """The customer's files in a folder, and the image and the services that mount them."""
 
     def __init__(self, home, share):
         self.home = home
@@ -143,13 +143,13 @@ class Project:
                 service.written += paths
 
     def _add_share(self):
-        """A folder of the node is mounted inside of one with her files."""
+        """A folder of the node is mounted inside of one with the customer's files."""
         self._put("library/settings.js")
         self.services["user"].mounts += ["./library:/library", f"{self.share}:/library/shared"]
         self.services["user"].written += ["/library/settings.js", "/library/new", "/library/shared/new"]
 
     def describe(self, tag):
-        """The text of her Compose file."""
+        """The text of the customer's Compose file."""
         services = {
             name: {"image": f"example/{name}:{tag}", "user": service.user, "volumes": service.mounts}
             for name, service in self.services.items()
@@ -161,7 +161,7 @@ class Project:
 
 
 class UnderPodman:
-    """The same project on her computer. Her files belong to user 1000, and each script gets a new container."""
+    """The same project on the customer's computer. User 1000 owns its files; each script gets a new container."""
 
     def __init__(self, laptop, share):
         self._laptop = laptop
@@ -193,7 +193,7 @@ class UnderPodman:
 
 
 class Comparison:
-    """The app on her servers, and its twin under podman. Each has a shared folder of its own."""
+    """The app on the customer's servers, and its twin under podman. Each has a shared folder of its own."""
 
     def __init__(self, grid, program=COMMAND):
         self.share = make_folder(grid.folder / "share")
@@ -285,7 +285,7 @@ def test_all_that_podman_keeps_stays_through_an_update_a_rollback_a_restore_and_
 def test_the_comparison_finds_what_release_0_21_loses(grid, tmp_path):
     here = grid(0)
     released = install_release("16fa12a0", tmp_path)
-    here.laptop.environment["PYTHONPATH"] = str(tmp_path)  # her commands are those of the release, too
+    here.laptop.environment["PYTHONPATH"] = str(tmp_path)  # the customer runs that release, too
     both = Comparison(here, released)
     both.up("1")
     both.write("first")

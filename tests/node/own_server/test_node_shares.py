@@ -1,4 +1,4 @@
-"""Her apps use the real folders of a real node, and nothing of ours changes those."""
+"""A customer's apps use the real folders of a real node, and nothing of ours changes those."""
 
 import os
 import shlex

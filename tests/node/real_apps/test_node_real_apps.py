@@ -120,6 +120,6 @@ def test_an_app_that_begins_with_empty_folders_keeps_its_settings_and_all_that_i
     alice.check(version=1, edition=2)
 
     app.servers.move(app.name)
-    alice.edit_in_her_folder(4)  # as a run on her own computer leaves files there
+    alice.edit_in_her_folder(4)  # as a run on Alice's own computer leaves files there
     app.up("1")
     alice.check(version=1, edition=2)

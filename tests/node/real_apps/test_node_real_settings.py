@@ -1,4 +1,4 @@
-"""Real programs read the settings in her folder, and keep what they save there."""
+"""Real programs read the settings in the customer's folder, and keep what they save there."""
 
 import json
 import re

@@ -17,7 +17,7 @@ START = 600
 """Seconds for pulling the image, and for the first start of a database, on a busy machine."""
 USER = 4711
 READS = ("--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search")
-"""The only right of hers: the Python of the tests can be in the home of root."""
+"""The user's only privilege: the Python of the tests can be in the home of root."""
 COMPOSE = """
 name: choir
 services:

@@ -49,13 +49,13 @@ def test_a_real_node_refuses_an_image_that_the_customer_did_not_sign(grid, monke
         change_image(world.mallory.key)
     check_refused("is not signed with the key")
 
-    world.alice = Person(world.alice.tid, key_of("a new key"))  # it enters another key for her
+    world.alice = Person(world.alice.tid, key_of("a new key"))  # it enters another key for Alice
     world.call("users_edit", tid=world.alice.tid, json=json.dumps({"pubkey": world.alice.key.public_key}))
     change_image(world.alice.key)
     check_refused(f"node trust {world.alice.tid}")
     assert here.inside(reservation, 3, "cat /data/note; echo revision=$REVISION") == "hunter2\nrevision="
 
-    # If she has really lost her key, the farmer says so on the machine.
+    # If Alice has really lost her key, the farmer says so on the machine.
     node.run(
         *COMMAND, "node", "trust", "alice.3bot", "--folder", node.folder, "--public-key", world.alice.key.public_key
     )

@@ -234,7 +234,7 @@ def test_a_reservation_of_somebody_else_does_not_pass_as_the_customers(new_world
     stolen = with_fields(server.polled(order_of(new_world, new_world.mallory).id, 1), user=str(new_world.alice.tid))
     assert f"node trust {new_world.alice.tid}" in refusal(
         trust, stolen
-    )  # though the server names mallory's key as hers
+    )  # though the server names mallory's key as alice's
 
 
 def forged_order(new_world, server, **fields):
@@ -323,7 +323,7 @@ def test_a_first_text_counts_for_one_reservation(new_world, server, trust, app):
         trust.forget(each)
     carrier = server.polled(order_of(new_world, new_world.alice).id, 1)
     server.offers(**first)
-    for user in (new_world.alice, new_world.mallory):  # the server can enter her key for any user
+    for user in (new_world.alice, new_world.mallory):  # the server can enter alice's key for any user
         server.lies["reservation_keys"] = lambda true: with_fields(true, keys=[new_world.alice.key.public_key])
         assert "an earlier reservation" in refusal(trust, with_fields(carrier, user=str(user.tid)))
 

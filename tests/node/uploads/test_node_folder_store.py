@@ -8,7 +8,7 @@ import pytest
 from workloadmanager.errors import Conflict
 from workloadmanager.node.uploads._folders import FolderStore
 from workloadmanager.node.uploads._store import DamagedBlob
-from workloadmanager.rules import File
+from workloadmanager.rules import EmbeddedFile
 from workloadmanager.rules.reservation._files import LENGTH_BYTES, FolderIndex, describe_file, digest_index
 
 pytestmark = pytest.mark.skipif(not hasattr(os, "O_PATH"), reason="nodes run on Linux")
@@ -21,7 +21,7 @@ def store(tmp_path):
 
 
 def index_of(files):
-    return FolderIndex("salt", {path: describe_file(File(content)) for path, content in files.items()}).encode()
+    return FolderIndex("salt", {path: describe_file(EmbeddedFile(content)) for path, content in files.items()}).encode()
 
 
 def offer(store, files, in_use=(), size=0):
@@ -52,7 +52,7 @@ def test_it_asks_for_each_content_once_also_after_an_upload_was_cut_off(store):
 
 def test_it_does_not_trust_what_a_power_cut_has_left_of_an_upload(store, tmp_path):
     offer(store, {"a": b"1"})
-    (tmp_path / "code/files" / describe_file(File(b"1")).digest).touch()
+    (tmp_path / "code/files" / describe_file(EmbeddedFile(b"1")).digest).touch()
     assert offer(store, {"a": b"1"}) == [b"1"]
 
 
@@ -87,7 +87,7 @@ def test_it_refuses_what_does_not_fit_and_keeps_what_is_in_use(store):
 
 def test_a_link_in_the_place_of_a_file_is_not_followed_and_its_version_no_longer_counts(store, tmp_path):
     upload(store, {"a": b"of the node"})
-    version = describe_file(File(b"of the node"))
+    version = describe_file(EmbeddedFile(b"of the node"))
     (tmp_path / "code/files" / version.digest).rename(tmp_path / "secret")
     (tmp_path / "code/files" / version.digest).symlink_to(tmp_path / "secret")
     with pytest.raises(DamagedBlob):

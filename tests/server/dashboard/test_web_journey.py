@@ -50,7 +50,7 @@ def test_two_people_with_phones_get_a_container_to_run(grid, open_page):
     expect(customer.get_by_text("Pay 5.10 EUR to Ingrid")).to_be_visible()
 
     recipients, subject, text = grid.mail.next()
-    if subject.endswith("Approve it, if it is yours"):  # the notifier has looked before her node was approved
+    if subject.endswith("Approve it, if it is yours"):  # the notifier looked before Ingrid's node was approved
         recipients, subject, text = grid.mail.next()
     assert recipients == ["ingrid@example.org"]
     assert subject == "Order 1 (choir-website): Confirm the payment of the customer"

@@ -276,7 +276,7 @@ def test_a_session_that_ends_while_somebody_orders_loses_nothing(device):
 
 @pytest.mark.long
 def test_who_orders_in_the_browser_has_a_file_whose_private_key_nobody_else_saw(world, device):
-    """The page of her device has it, also as a code for a phone."""
+    """The page of the customer's device has it, also as a code for a phone."""
     machines = {world.north: world.frank, world.south: world.grace, world.named: world.frank}
     for number, machine in enumerate(machines, 1):
         public = {"master": "eth0", "ipv4": f"192.0.2.{number}/24"}

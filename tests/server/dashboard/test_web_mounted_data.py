@@ -47,7 +47,7 @@ class GridWithDashboard(RealGrid):
 
 @pytest.fixture
 def grid(podman):  # noqa: ARG001 - it has to be there
-    """Its app has begun with her settings in a mounted folder, and has written a file beside them."""
+    """Its app has begun with the customer's settings in a mounted folder, and has written a file beside them."""
     with TemporaryDirectory(prefix="grid-") as folder:
         Path(folder).chmod(0o711)  # users of containers have to pass through
         with GridWithDashboard(Path(folder), nodes=0) as made:

@@ -35,7 +35,7 @@ def farmer(grid, open_page):
 
 
 @pytest.fixture
-def customer(grid, open_page, farmer):  # noqa: ARG001 - the form needs her farm
+def customer(grid, open_page, farmer):  # noqa: ARG001 - the form needs the farmer's farm
     """The browser of a newcomer, at the order form."""
     page = join_grid(grid, open_page, "Nadia")
     press(page, "Order")

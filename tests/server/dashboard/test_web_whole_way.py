@@ -63,7 +63,7 @@ def reload_offers(page):
 
 
 def order_with_a_typo(customer):
-    """Return the file of her key."""
+    """Return the file of the customer's key."""
     until(lambda: "Mill loft" in reload_offers(customer), "the offer of the new farm", interval=1)
     key_file = join(customer, "Nadia")
     press(customer, "Continue")
@@ -163,7 +163,7 @@ def order(customer, name, image):
 
 @pytest.fixture
 def people(grid):
-    """A farmer whose machine has joined by the token of her page, its customer, and that machine with her app."""
+    """A farmer whose machine has joined by a token from the dashboard, a customer, and that machine with the app."""
     with grid.add_device(81).browser() as browser:
         farmer = front_page(browser)
         machine = offer_a_gateway(grid, farmer)

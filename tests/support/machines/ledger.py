@@ -60,7 +60,7 @@ class Farms:
         grid.laptop.environment |= {"PASSWORD": "correct-horse", "RESTIC_CACERT": str(self.public.authority.root)}
 
     def write(self, text):
-        """Give her a Compose file."""
+        """Give Alice a Compose file."""
         (self.grid.laptop.home / "compose.yaml").write_text(text)
 
     def get_status(self, number):

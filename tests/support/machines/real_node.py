@@ -255,12 +255,12 @@ class RealGrid:
         self.laptop.environment["WORKLOADMANAGER_CONNECT"] = self.address
 
     def accept_alice(self):
-        """Let the farm accept her by name, as a node with a pool needs it."""
+        """Let the farm accept Alice by name, as a node with a pool needs it."""
         manager = self.world.manager
         manager.farms_accept(farm_id=manager.directory.find_farm(self.farm).id, add=[self.world.alice.tid])
 
     def start_as_alice(self, line):
-        """Start a command on her computer, after `give_laptop_to_alice`."""
+        """Start a command on Alice's computer, after `give_laptop_to_alice`."""
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
         return start_command(self.laptop, ("workloadmanager",), _with_her_key(line), **pipes)
 

@@ -142,7 +142,7 @@ class Market:
         return app.id, app.renews
 
     def extend(self):
-        """Ask for a year, which her balances may not cover."""
+        """Ask for a year, which the customer's balances may not cover."""
         app, _ = self._choose_part()
         if app is None or self.read_status(app).ends > self.grid.now + 31 * DAY:
             return None
@@ -230,7 +230,7 @@ class Market:
         return farm_id
 
     def trust(self):
-        """Give her credit at a farm, or end that."""
+        """Give the customer credit at a farm, or end that."""
         farm_id = self.random.choice(FARMS)
         if farm_id in self.decisions.refusing:
             return None

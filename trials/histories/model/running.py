@@ -192,7 +192,7 @@ def _pay(one, event, _now, _longest):
     if event.tid not in one.terms.farmers:
         raise Refused("permission")
     for credit in one.accepted:
-        if credit[:2] == (event.tid, event.number):  # she pays only for what was not cut off
+        if credit[:2] == (event.tid, event.number):  # the customer pays only for what was not cut off
             after = replace(one, payments=(*one.payments, credit))
             return settle(after, {credit[:2]} & owed(after).keys())
     is_asked = event.tid in one.asked or (event.tid in one.declined and event.tid in one.running)

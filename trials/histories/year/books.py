@@ -50,7 +50,7 @@ class Bill:
     waited: int | None = None  # the seconds that are owed as that waited; None until it counts
     is_void: bool = False  # whether it never counts
     price: Fraction = Fraction(1)
-    waived: Fraction = Fraction(0)  # what she did not pay of a price on credit, as it was cut off by then
+    waived: Fraction = Fraction(0)  # what the customer did not pay of a price on credit, as it was cut off by then
     state: str = "due"  # or paid, credit, free
     is_late: bool = False  # whether it was paid when it no longer counted
     reference: str = ""  # the first one that was shown
@@ -71,7 +71,7 @@ class Bill:
 
     @property
     def amount(self):
-        """What she has to pay, or has paid."""
+        """What the customer has to pay, or has paid."""
         return self.price - self.waived
 
     @property
@@ -304,7 +304,7 @@ class Order:
         bills = self.bills_of(farmer, number, revision)
         is_taken = self.state != "invalid" and any(each.state == "credit" and not each.is_void for each in bills)
         counts = self.state == "waiting" or (0 < number == len(self.requests) and self.is_asked(farmer))
-        if counts and number and farmer in self.requests[-1].answered:  # she has declined it
+        if counts and number and farmer in self.requests[-1].answered:  # the farmer has declined it
             counts = not self.changes.has_outgrown(self.requests[-1])
         if revision:
             counts = self.changes.revisions[revision - 1] is self.changes.waiting

@@ -240,7 +240,7 @@ class People:
         had_spare = any(order.changes.size(node) != order.changes.room(node) for node in order.nodes(farmer))
         order.confirm(*which, month_of(self.times.shown()))
         for bill, state in zip(bills, before, strict=True):
-            if state == "credit" and not bill.is_late:  # she pays what she is shown, which the audit has checked
+            if state == "credit" and not bill.is_late:  # the customer pays what is shown, as audited
                 asked = (Fraction(each.amount) for each in shown if each.farm_id == bill.farm)
                 bill.waived = bill.price - sum(asked) if bill.farm else order.parts(bill, self.now)["owed"]
                 self.met["credit that fell" if bill.waived else "credit that is confirmed"] += 1

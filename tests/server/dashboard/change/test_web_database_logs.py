@@ -7,7 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from support.revisions import App
 
-from workloadmanager.client.status._wal import describe_left_logs, read_left_logs
+from workloadmanager.node.files._wal import describe_left_logs
+from workloadmanager.rules import ContainerReport
+from workloadmanager.rules.status._phases import read_left_logs
 
 from ..choir import sign_review
 from .steps import app, shown, submit, touched
@@ -21,7 +23,7 @@ LOSS = f"the log web:{LOG}, with the latest rows of its database"
 
 def refuse_update(app, state="ok"):
     app.change(app.edited(4, flist="docker://registry.example/web:2"))
-    app.work(state, describe_left_logs("web", [LOG]), reverted=state == "ok")
+    app.work(state, "its node refuses it", reverted=state == "ok", **describe_left_logs("web", [LOG]).facts)
 
 
 @pytest.mark.parametrize("state", ["ok", "error"], ids=["it went back", "it failed"])
@@ -46,7 +48,7 @@ def test_her_consent_is_not_repeated_by_the_next_change(app, submit):
 def test_her_consent_still_counts_when_the_same_change_meets_a_further_log(app, submit):
     refuse_update(app)
     sign_review(app, submit(WITHOUT_LOGS))
-    app.work("ok", describe_left_logs("web", ["/srv/other.db-wal"]), reverted=True)
+    app.work("ok", describe_left_logs("web", ["/srv/other.db-wal"]), reverted=True)  # as a node of 0.22 says it
     sign_review(app, submit(WITHOUT_LOGS))
     assert app.draft()["delete_logs"] == [f"web:{LOG}", "web:/srv/other.db-wal"]
 
@@ -85,6 +87,6 @@ def test_the_page_that_deletes_an_app_warns_of_the_log_of_a_shared_file(new_worl
 
 
 @given(st.lists(st.text("ab '\";\\$é", max_size=8), min_size=1, max_size=3))
-def test_the_logs_that_a_node_names_are_read_back_whatever_their_names(names):
+def test_the_logs_in_a_stored_message_of_0_22_are_read_whatever_their_names(names):
     logs = [f"/srv/{name}.db-wal" for name in names]
-    assert read_left_logs(describe_left_logs("web", logs)) == [f"web:{log}" for log in logs]
+    assert read_left_logs(ContainerReport(), describe_left_logs("web", logs)) == tuple(f"web:{log}" for log in logs)

@@ -29,17 +29,17 @@ class App:
         self.node = grid.add_node("--trial-time", "1", sizes=sizes)
         if released:
             self.node.program = install_release(release, released)
-            grid.laptop.environment["PYTHONPATH"] = str(released)  # her commands are those of the release, too
+            grid.laptop.environment["PYTHONPATH"] = str(released)  # Alice runs that release, too
         self.node.start_agent()
         grid.registry.push("example/sample:1", busybox({"/data/sample": "image", "/etc/passwd": USERS}))
         grid.registry.push("example/volume:1", busybox({"/data/sample": "image"}, Volumes={"/data": {}}))
         grid.wait_for_offers()
         grid.give_laptop_to_alice()
         self.services = {}
-        self.extension = {}  # the key ``x-workloadmanager`` of her file
+        self.extension = {}  # the key ``x-workloadmanager`` of Alice's Compose file
 
     def put(self, **texts):
-        """Write her files. Two underscores in a name are a slash, and None removes a file."""
+        """Write Alice's files. Two underscores in a name are a slash, and None removes a file."""
         for name, text in texts.items():
             file = self.grid.laptop.home / "data" / name.replace("__", "/")
             file.parent.mkdir(parents=True, exist_ok=True)
@@ -55,7 +55,7 @@ class App:
         return self.inside(f"cd /data; find * -type d ! -name {RECORD} | sort").split()
 
     def write(self, **services):
-        """Change some services in her file."""
+        """Change some services in Alice's Compose file."""
         for name, fields in services.items():
             usual = {"image": "example/sample:1", "volumes": ["./data:/data"], **SLEEP}
             self.services[name] = self.services.get(name, usual) | fields
@@ -67,7 +67,7 @@ class App:
         return self.type(f"up --yes {options}", status)
 
     def use_git(self, *ignored):
-        """Make her folder a repository that ignores some patterns."""
+        """Make Alice's folder a repository that ignores some patterns."""
         subprocess.run(["git", "init", "--quiet", self.grid.laptop.home], check=True)
         (self.grid.laptop.home / ".gitignore").write_text("\n".join(ignored))
 

@@ -26,7 +26,7 @@ class SelfHosted:
     port = 0
     compose = ""
     folders = ()  # those that its Compose file mounts
-    her_files: ClassVar = {}  # by their paths in her folder; the first has the settings
+    her_files: ClassVar = {}  # by their paths in the customer's folder; the first has the settings
     settings = ""  # their path in the container
     page = ""  # shows their edition
 
@@ -78,7 +78,7 @@ class SelfHosted:
         return f"http://{self.servers.node.address}:{self.port}"
 
     def send(self, method, path, **request):
-        """Send a request from her computer."""
+        """Send a request from the customer's computer."""
         with self.servers.grid.laptop.network(), httpx.Client(trust_env=False, timeout=TIMEOUT) as client:
             return client.request(method, self.url + path, **request)
 
@@ -147,7 +147,7 @@ volumes:
 
 
 class NodeRed(SelfHosted):
-    """It runs as user 1000, and replaces the ``flows.json`` that she has brought along, by renaming."""
+    """It runs as user 1000, and replaces the ``flows.json`` that the customer has brought along, by renaming."""
 
     name = "node-red"
     repository = "nodered/node-red"

@@ -13,8 +13,8 @@ class TwoServers:
     """Alice's nodes have pools and some ``options``. ``program`` is the command of their agents.
 
     Attributes:
-        home: her folder, with the Compose file.
-        node: where her app is.
+        home: the customer's folder, with the Compose file.
+        node: where the customer's app is.
     """
 
     def __init__(self, grid, *options, program=COMMAND):
@@ -45,17 +45,17 @@ class TwoServers:
         self.grid.registry.push(f"{repository}:broken", image.but(Entrypoint=["sh", "-c", "exit 3"]))
 
     def write(self, files):
-        """Write texts into her folder, by their paths."""
+        """Write texts into the customer's folder, by their paths."""
         for name, text in files.items():
             (self.home / name).parent.mkdir(parents=True, exist_ok=True)
             (self.home / name).write_text(text)
 
     def sign(self, line, status=0):
-        """What a command prints that changes her app."""
+        """What a command prints that changes the customer's app."""
         return self.type(f"{line} --yes --timeout 600", status)
 
     def up(self, options="", status=0):
-        """Deploy her file, with backups."""
+        """Deploy the customer's Compose file, with backups."""
         return self.sign(f"up --backup {self._repository} {options}", status)
 
     def back_up(self, app):
@@ -63,6 +63,6 @@ class TwoServers:
         return re.search("Snapshot ([0-9a-f]+)", self.type(f"backup now {app}"))[1]
 
     def move(self, app, options=""):
-        """Set up her second node, and move the app there."""
+        """Set up the customer's second node, and move the app there."""
         self.node = self._add_node()
         return self.sign(f"move {app} --node {self.node.node_id} {options}")

@@ -6,7 +6,6 @@ runs on the Python of the 3Bot, 3.9 or newer, and imports nothing of the workloa
 
 import json
 import os
-import re
 from collections.abc import Callable
 from urllib.parse import urlsplit
 
@@ -62,7 +61,7 @@ def forward_call(name: str, arguments: dict) -> dict:
         if not str(error).startswith("{"):
             raise j.exceptions.Runtime(f"no workload manager answers at {address}: {error}") from None
         refusal = json.loads(str(error))
-        message = re.sub("log in first: .*", NO_LOGIN, refusal["message"])
+        message = f"{name} needs a login; {NO_LOGIN}" if refusal.get("message_code") == "login" else refusal["message"]
         raise ERRORS.get(refusal["kind"], j.exceptions.Runtime)(message) from None
     finally:
         connection.disconnect()
