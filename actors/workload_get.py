@@ -1,7 +1,8 @@
 """The call `workload_get`."""
 
-from ..engine.runtime._access import Access, Role, handed_out
+from ..engine.runtime._access import Role, handed_out
 from ..engine.runtime._call import CallActor
+from ..engine.runtime._declaration import Access
 from ..engine.transactions._changes import case_of
 from ..engine.transactions._reading import reading
 from ..rules import Workload, envelope, parse_gwid

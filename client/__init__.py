@@ -27,17 +27,6 @@ if TYPE_CHECKING:
     from .agent._types import InProgress, Round, Workload
     from .web_names import web_name as web_name
 else:
-    _LAZY_NAMES = {
-        ".web_names": ["web_name"],
-        ".ssh_protocol": ["ssh_protocol"],
-        "._connect": ["connect"],
-        "._tunnel": ["is_connected", "source_address"],
-        "._client": ["Client"],
-        "._node_logs": ["read_logs"],
-        "._ssh": ["SshConnection"],
-        ".agent._agent": ["NodeAgent"],
-        ".agent._types": ["InProgress", "Round", "Workload"],
-    }
-    __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
+    __getattr__, __dir__ = import_on_use(__name__)
 
 __all__ = ["Client", "InProgress", "NodeAgent", "Round", "Workload", "connect"]

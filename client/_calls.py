@@ -8,20 +8,20 @@ from typing import Any
 
 import msgspec
 
-from ..engine import CallSchemas, call_of, larger_reply, schemas_of
-from ..engine.runtime._access import add_replies
-from ..host.own_calls import ALL_CALLS, CALLS, DIRECTORY_CALLS
+from ..engine.runtime._declaration import CallDeclaration, CallSchemas, add_replies, larger_reply, schemas_of
 from ..models import FOLDER
 from ..rules import parse_gwid, turn_of
 from ..schema import NOT_SET, Registry, Schema
 
-NAMES = {alias: name for name, actor in ALL_CALLS.items() for alias in (name, *call_of(actor).aliases)}
+CALLS = msgspec.json.decode((FOLDER / "_calls.json").read_bytes(), type=dict[str, CallDeclaration])
+"""The declarations of the calls, which ``make stubs`` copies from their actors. Those would load the whole server."""
+NAMES = {alias: name for name, call in CALLS.items() for alias in (name, *call.aliases)}
 """The names of the calls, by name and alias."""
 
 
 def _add_calls(registry: Registry) -> None:
-    for actor in ALL_CALLS.values():
-        schemas_of(call_of(actor), registry)
+    for call in CALLS.values():
+        schemas_of(call, registry)
 
 
 REGISTRY = Registry(clock=lambda: int(time.time()))
@@ -49,10 +49,10 @@ _decode_fields = msgspec.msgpack.Decoder(dict[str, msgspec.Raw]).decode
 
 def command_of(name: str) -> str:
     """Return the name of a call on the wire (``docs/http.md``)."""
-    if name in CALLS:
+    service = CALLS[name].service
+    if service == "workloads":
         return f"tfgrid.workloads.workload_manager.{name}"
-    package = "directory" if name in DIRECTORY_CALLS else "phonebook"
-    return f"tfgrid.{package}.{name.replace('_', '.', 1)}"
+    return f"tfgrid.{service}.{name.replace('_', '.', 1)}"
 
 
 def reply_of(name: str, arguments: Mapping[str, Any]) -> Schema:
@@ -63,7 +63,7 @@ def reply_of(name: str, arguments: Mapping[str, Any]) -> Schema:
 
 @cache
 def _read_schemas(name: str) -> CallSchemas:
-    return schemas_of(call_of(ALL_CALLS[name]), REGISTRY)
+    return schemas_of(CALLS[name], REGISTRY)
 
 
 def is_repeatable(name: str, arguments: Mapping[str, Any]) -> bool:
@@ -80,7 +80,7 @@ def is_repeatable(name: str, arguments: Mapping[str, Any]) -> bool:
         return bool(arguments.get("counter"))
     if name.endswith("_remove") or name in ("recovery_adopt", "recovery_discard"):
         return False  # the second attempt would find nothing to act on
-    return name in ALL_CALLS or name in _OWN_READS
+    return name in CALLS or name in _OWN_READS
 
 
 def decode_page(name: str, schema: Schema, reply: bytes) -> tuple[Any, bool]:

@@ -16,7 +16,7 @@ import msgspec
 from ..common.words import shown
 from ..errors import InputError, Problem, WorkloadManagerError
 from ..models import replies
-from ..models.documents import FarmEntry, Interface, NodeEntry, Price, PublicInterface
+from ..models.documents import FarmEntry, Interface, Location, NodeEntry, Price, PublicInterface
 from ..rules import IMAGES, WorkloadKind, is_host_name, is_registry, node_key, proof_of
 from ..rules.hosting._traffic import MAX_BANDWIDTH
 from ..rules.status._pools import MAX_POOL_APPS
@@ -273,3 +273,11 @@ _CHECKS: Mapping[str, Callable[[Any, str], Iterator[Problem]]] = {
     "public_config": _public_problems,
 }
 """The checks of single fields. For addresses, version 0 allows both."""
+
+
+def is_located(location: Location, city: str, country: str) -> bool:
+    """Return whether a location is in a city and a country, ignoring case. Empty strings match all."""
+    return not (city or country) or all(
+        not text or same_name(text) == same_name(known)
+        for text, known in ((city, location.city), (country, location.country))
+    )

@@ -7,17 +7,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from ..client.status._labels import AppLabel
 from ..errors import Conflict, InputError, NotFound, Problem, as_warning
-from ..models.documents import Reservation
-from ..models.manager import Manager
-from ..models.replies import FoundNode, ReservationWithStatus, Status
-from ..rules import GRACE_FEATURE, LIVE, check_name, options_of, sites_of, workloads_of
+from ..models.replies import FoundNode, ReservationWithStatus
+from ..rules import GRACE_FEATURE, options_of, sites_of, workloads_of
 from ..rules.hosting._signed_text import LISTED_NAMES
 from ..rules.reservation._backups import KEPT_FEATURE
 from ..rules.reservation._options import RESTARTS_FEATURE
 from ..rules.validation._common_files import refuse_new_rivals
-from ..schema import to_dict
 from ._carrying import (
     carry_over_options,
     finish_text,
@@ -29,18 +25,11 @@ from ._carrying import (
     record_sharing,
 )
 from ._folder_volumes import announce_volumes, list_new_volumes, refuse_partial_conversion
-from ._identity import (
-    CustomerReservations,
-    ProjectOutline,
-    describe_mismatch,
-    make_outline,
-    outline_reservation,
-)
 from ._inactive import keep_dependencies, keep_inactive
+from ._named_app import NamedApp
 from ._new_files import mark_new_files
 from ._new_order import NewOrder
 from ._plan import PlannedData, RunningReservation, plan
-from ._reading import read_spec
 from ._remarks import describe_kept, describe_resealing, select_remarks
 from ._restarts import keep_earlier_policies, leave_default_to_other_nodes, restart_dependents
 from .backups._container import BackupConfig, add_to_spec
@@ -50,10 +39,9 @@ from .backups._store import find_store_of
 from .building._choice import UPLOAD_FEATURES, BuildTarget, expects_uploads
 from .building._code_volume import add_code_volume
 from .building._saved import SavedImage
-from .compose import Project, reservation_name
+from .compose import Project
 from .inputs._defaults import DATA, compute_payment_deadline
 from .inputs._sources import Sources
-from .inputs._spec import Spec
 from .inputs._types import Fields
 from .placement._duration import DURATION, find_default_duration
 from .placement._neighbours import narrow_nodes
@@ -73,51 +61,14 @@ from .sealing._secret_digests import Entry, is_comparable_on_server
 _AS_BEFORE = BackupConfig()
 
 
-class AppDefinition:
+class AppDefinition(NamedApp):
     """Turns an app's Compose file or order file into a new reservation, or into a revision of an existing one.
 
-    A `Spec`, a Compose project, or the content of the order file ``source``, on its way to a reservation.
-
-    Call `find`, and then `plan_order` or `revise`. The reservation's name is the first of these: ``name``, the name in
-    the file, the name of the file's network, a name derived from ``folder``.
-
-    Attributes:
-        name: the name of the reservation.
-        customer_tid: the customer that the file names; 0 if it names none.
-        status: that of the live reservation that `find` has found.
+    Call `find`, and then `plan_order` or `revise`.
     """
 
-    def __init__(
-        self,
-        manager: Manager,
-        file: Spec | Project | str,
-        source: str,
-        now: int,
-        sources: Sources,
-        name: str,
-        folder: str,
-    ) -> None:
-        self._manager = manager
-        self._now = now
-        self._sources = sources
-        self._project = file if isinstance(file, Project) else None
-        spec = read_spec(manager, file, source, now, sources)
-        with spec.locating():
-            self._model = spec.with_defaults(manager.registry, now)
-        self.customer_tid = spec.customer_tid
-        InputError.raise_if_any(check_name(name, "--name") if name else ())
-        network = next((network.name for network in self._model.networks), "")
-        self.name = name or spec.name or reservation_name(network) or reservation_name(folder)
-        self._spec = replace(spec, name=self.name)
-        self._is_guessed = not (spec.name or name)
-        self._network = network or (folder if self._is_guessed else self.name)
-        self._listing: CustomerReservations | None = None
-        self.status: Status | None = None
-        self._published = set[str]()
-        self._built_for = 0
-        self._upload_size: int | None = None  # bytes; None without a code volume
-        if not self.name:
-            raise InputError("is needed, as the file has no name, and its folder gives none", path="--name")
+    _built_for = 0
+    _upload_size: int | None = None  # bytes; None without a code volume
 
     @property
     def has_errors(self) -> bool:
@@ -129,70 +80,15 @@ class AppDefinition:
         """Whether the file says when it expires."""
         return bool(self._spec.terms.get("expiration_reservation"))
 
-    def _hide_built_images(self) -> Spec:
-        """Return the spec without the images of the services that have a build, and without a need for them."""
-        built = self._project.list_built() if self._project else []
-        return self._spec.with_images(dict.fromkeys(built, ""))
-
     @property
     def notes(self) -> list[Problem]:
         """The differences from Docker. After `find`, the ports of published services get no note."""
         return self._project.notes_without_ports(self._published) if self._project else []
 
-    def find(self, tid: int, listing: CustomerReservations | None = None) -> Reservation | None:
-        """Return the customer's reservation with this name, or None. A live one wins over one that is being deleted.
-
-        A reservation without a name is found by the name of its network. ``listing`` is as for `find_deployed`.
-
-        Raises:
-            Conflict: the name was only guessed, and services, images or volumes say that this is another project.
-        """
-        self._listing = listing
-        namesakes = self._list_reservations(tid).find_named(self.name, (self.name, self._network))
-        live = [(reservation, status) for reservation, status in namesakes if reservation.next_action in LIVE]
-        if not live:
-            return namesakes[-1][0] if namesakes else None
-        reservation, status = live[0]
-        self.status = status
-        sites = {site.workload_id for site in status.sites}
-        self._published = {workload.name for workload in status.workloads if workload.workload_id in sites}
-        if self._is_guessed:
-            self.refuse_other_project(reservation, status)
-        return reservation
-
-    def _list_reservations(self, tid: int) -> CustomerReservations:
-        self._listing = self._listing or CustomerReservations(self._manager, tid)
-        return self._listing
-
     def refuse_unprotected(self) -> None:
         """After `find`, raise `InputError` if it newly publishes a service without the protection of its file."""
         if self._project:
             self._project.refuse_unprotected(self._published)
-
-    def refuse_other_project(self, reservation: Reservation, status: Status) -> None:
-        """Raise `Conflict` if services, images or volumes say that a reservation is another project."""
-        named = [container for container in self._spec.select("containers") if container.names]
-        model = self._hide_built_images().with_defaults(self._manager.registry, self._now)
-        volumes = self._project.volumes.values() if self._project else ()
-        own_names = {volume.name: volume.own_name for volume in volumes}  # a kept volume is no sign of the same project
-        own = make_outline(
-            [(container.names[0], to_dict(model.containers[container.index])) for container in named],
-            [own_names.get(name) or name for volume in self._spec.select("volumes") for name in volume.names],
-        )
-        reserved = outline_reservation(reservation, status)
-        can_compare = bool(self._project or (own.services and reserved.services))
-        if self._project and self._project.inactive:  # their volumes and programs are not in this outline
-            active = {name: each for name, each in reserved.services.items() if name not in self._project.inactive}
-            reserved = ProjectOutline(active, frozenset())
-            can_compare = bool(active)
-        if can_compare and (reason := describe_mismatch(own, reserved)):
-            label = AppLabel.make(reservation, status)
-            message = f"{label} has the name {self.name}, but seems to be another project: {reason}"
-            error = Conflict(f"{message}; give another name with --name, or to mean that one, give --name {self.name}")
-            if own.programs == reserved.programs:
-                advice = f"If you have only edited the file, give --name {self.name}"
-                error.add_note(f"{advice}: with another name, up orders a second app.")
-            raise error
 
     def choose_host(self, customer: Customer, backup: Entry | None = None) -> BuildTarget:
         """Choose the node of a new reservation ahead of `plan_order`, so that images can be built for it."""

@@ -11,42 +11,39 @@ calls/         extensions, revisions, renewals, suspensions, tools and recovery
 from typing import TYPE_CHECKING
 
 from ..common.lazy_names import import_on_use
-from .allocation._capacity import drop_derived_documents
-from .calls.clock_confirm import clock_warning
-from .runtime._access import (
-    HOST,
-    Access,
-    CallDeclaration,
-    Caller,
-    CallSchemas,
-    Request,
-    Role,
-    acting_node,
-    check_access,
-    larger_reply,
-    schemas_of,
-    sees_queues,
-    sees_secrets,
-    takes_part,
-    with_visible_results,
-)
-from .runtime._actor import Actor, ActorStopped, Inbox, ask_async, ask_into
-from .runtime._call import CallActor, call_of
-from .runtime._context import NAMED, Context, id_of
-from .runtime._documents import HistoryCodec, ReservationCodec
-from .runtime._lookups import Directory, Phonebook
-from .runtime._metrics import ELSEWHERE, FeedEvent, Meters, RateLimit
-from .runtime._replies import ErrorDetails, Reply
-from .transactions._accepting import with_accepted
-from .transactions._changes import HOLD_RELEASED, SUSPENDED, expire_due
-from .transactions._lost_nodes import offline_nodes
-from .transactions._reading import PageBudget, check_numbers, reserved_on_nodes
-from .transactions._status import payments_for
 
 if TYPE_CHECKING:
+    from .allocation._capacity import drop_derived_documents
     from .balances._audit import check_books as check_books
+    from .calls.clock_confirm import clock_warning
+    from .runtime._access import (
+        HOST,
+        Caller,
+        Request,
+        Role,
+        acting_node,
+        check_access,
+        sees_queues,
+        sees_secrets,
+        takes_part,
+        with_visible_results,
+    )
+    from .runtime._actor import Actor, ActorStopped, Inbox, ask_async, ask_into
+    from .runtime._call import CallActor, call_of
+    from .runtime._context import NAMED, Context, id_of
+    from .runtime._declaration import Access, CallDeclaration, CallSchemas, larger_reply, schemas_of
+    from .runtime._documents import HistoryCodec, ReservationCodec
+    from .runtime._lookups import Directory, Phonebook
+    from .runtime._metrics import ELSEWHERE, FeedEvent, Meters, RateLimit
+    from .runtime._replies import ErrorDetails, Reply
+    from .transactions._accepting import with_accepted
+    from .transactions._changes import HOLD_RELEASED, SUSPENDED, expire_due
+    from .transactions._lost_nodes import offline_nodes
+    from .transactions._reading import PageBudget, check_numbers, reserved_on_nodes
+    from .transactions._status import StatusBuilder as StatusBuilder
+    from .transactions._status import payments_for
 else:
-    __getattr__, __dir__ = import_on_use(__name__, {".balances._audit": ["check_books"]})
+    __getattr__, __dir__ = import_on_use(__name__)
 
 __all__ = [
     "ELSEWHERE",

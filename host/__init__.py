@@ -30,30 +30,7 @@ if TYPE_CHECKING:
     from ._subscription import Event, EventsMissed, Subscription
     from ._toml_file import TomlFile
 else:
-    _LAZY_NAMES = {
-        "..engine.runtime._methods": ["call_method"],
-        "._discovery": ["PackageRecord", "PackageStatus", "PackageRecords", "Stage"],
-        "._handle": ["CONTENT_TYPE", "WorkloadManager"],
-        "._manifest": ["folder_at", "folders_of", "is_package_name", "read_manifest"],
-        "._runtime": ["CallDispatcher", "PackageContext", "Runtime", "ServerCounters"],
-        "._start": ["default_path", "read_fields", "read_settings", "start_host"],
-        "._subscription": ["Event", "EventsMissed", "Subscription"],
-        "._toml_file": ["TomlFile"],
-        "._health": [
-            "Check",
-            "Health",
-            "CheckState",
-            "backup_check",
-            "certificate_check",
-            "clock_check",
-            "deadline_check",
-            "disk_check",
-            "info_of",
-            "space_check",
-            "usage_check",
-        ],
-    }
-    __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
+    __getattr__, __dir__ = import_on_use(__name__)
 
 __all__ = [
     "CONTENT_TYPE",

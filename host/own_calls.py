@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from types import MappingProxyType
 
-from ..engine import CallActor
+from ..engine import CallActor, call_of
 from ._actor_classes import import_actors
 from ._manifest import own_manifest
 
@@ -16,7 +16,7 @@ ALL_CALLS = MappingProxyType(
 
 
 def _select(service: str) -> Mapping[str, type[CallActor]]:
-    return MappingProxyType({name: actor for name, actor in ALL_CALLS.items() if actor._service == service})  # noqa: SLF001
+    return MappingProxyType({name: actor for name, actor in ALL_CALLS.items() if call_of(actor).service == service})
 
 
 CALLS = _select("workloads")

@@ -23,7 +23,7 @@ from workloadmanager.host.own_calls import ALL_CALLS
 from workloadmanager.models import FOLDER, documents, replies
 from workloadmanager.models.calls import CallMethods
 from workloadmanager.rules import RevisionHeader, Site, WorkloadOptions
-from workloadmanager.schema import Property, Registry, Schema
+from workloadmanager.schema import DocstringSchemas, Property, Registry, Schema, SchemaBlock
 
 STUBS = Path(__file__).parent.parent / "models"
 CALLS = [call_of(actor) for actor in ALL_CALLS.values()]
@@ -118,6 +118,20 @@ def render_calls(registry: Registry) -> Iterator[str]:
         decorator = "    @overload\n" if len(signatures) > 1 else ""
         for name in (call.name, *call.aliases):
             yield "\n".join(f"{decorator}    def {name}{signature}: ..." for signature in signatures)
+
+
+def render_declarations() -> str:
+    """Return ``_calls.json``, with a line for each call. Clients do not need its help."""
+
+    def strip(block: SchemaBlock | None) -> SchemaBlock | None:
+        return block and SchemaBlock(block.text, 0)
+
+    lines = []
+    for call in CALLS:
+        blocks = DocstringSchemas(strip(call.blocks.input), strip(call.blocks.output), None, "")
+        declaration = msgspec.json.encode(msgspec.structs.replace(call, help="", blocks=blocks)).decode()
+        lines.append(f'"{call.name}": {declaration}')
+    return "{\n" + ",\n".join(lines) + "\n}\n"
 
 
 def render_plain_data(registry: Registry) -> Iterator[str]:
@@ -320,9 +334,9 @@ def main() -> int:
         "calls.pyi": render_calls,
         "../drafts/fields.py": render_plain_data,
     }
-    for name, render in renderers.items():
+    texts = {name: format_stub(STUBS / name, render(registry)) for name, render in renderers.items()}
+    for name, text in (texts | {"_calls.json": render_declarations()}).items():
         path = STUBS / name
-        text = format_stub(path, render(registry))
         if "--check" not in sys.argv[1:]:
             path.write_text(text, encoding="utf-8")
         elif path.read_text(encoding="utf-8") != text:

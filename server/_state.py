@@ -13,7 +13,7 @@ import pykka
 from ..common.address import Address
 from ..common.words import brief
 from ..engine import CallActor, CallDeclaration, Caller, Context, Role, call_of, check_access, sees_queues
-from ..engine.runtime._access import OWN_NAMESPACE
+from ..engine.runtime._declaration import OWN_NAMESPACE
 from ..engine.runtime._waiting import WaitingRequest
 from ..errors import Message, NotFound
 from ..host import CallDispatcher, Health, ServerCounters

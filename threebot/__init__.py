@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ..host import Check, Health
     from ..host import CheckState as CheckState
 else:
-    __getattr__, __dir__ = import_on_use(__name__, {"..host": ["Check", "Health", "CheckState"]})
+    __getattr__, __dir__ = import_on_use(__name__)
 
 __all__ = [
     "Check",

@@ -67,7 +67,7 @@ def plan_up(context: OperationContext, file: File, options: UpOptions) -> Plan[A
     sources = replace(sources, key_detector=KeyDetector(manager))
     if project:
         files.pack(project, file, sources.key_detector)
-    draft = draft_file(manager, file, project, sources, options.choices.name, context.now)
+    draft = draft_file(drafts.AppDefinition, manager, file, project, sources, options.choices.name, context.now)
     files.make_room(draft, project)
     if draft.customer_tid:
         context.require_customer(draft.customer_tid)
@@ -95,7 +95,7 @@ def plan_up(context: OperationContext, file: File, options: UpOptions) -> Plan[A
         old = find_old_project(context, project, draft.name, file.folder, sources, no_start=options.no_start)
         old.lines += old.describe_networks({status.name for _, status in listing.entries})
         # The old containers have shown which sources are single files.
-        draft = draft_file(manager, file, project, sources, options.choices.name, context.now)
+        draft = draft_file(drafts.AppDefinition, manager, file, project, sources, options.choices.name, context.now)
         draft.find(tid, listing)
         up = replace(up, draft=draft, old=old)
     if existing and is_live:

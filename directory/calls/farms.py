@@ -14,10 +14,9 @@ from ...models.documents import FarmEntry, Location, Price
 from ...rules import MAX_GRACE, with_fields
 from ...rules.money._bank import MAX_HOLDER_LENGTH, read_iban
 from ...schema import schema_of, to_dict
-from .._checks import name_problems, refuse, text_problems, value_problems
+from .._checks import is_located, name_problems, refuse, text_problems, value_problems
 from .._currencies import MODEL_CURRENCIES, digits_of
 from .._entries import check_farm_name, without_unset_values
-from .._finding import is_located
 from .._terms import NO_RULE, TERMS, OtherCurrencyPrice, bank_account_of, change_terms
 from ._base import EntryCall, first_few
 

@@ -8,8 +8,7 @@ from ...errors import InputError
 from ...models.documents import NodeEntry
 from ...models.replies import FoundNode
 from ...rules import with_fields
-from .._checks import MAX_NODE_ID_LENGTH
-from .._finding import NodeQuery, NodeSnapshot, add_shares_for, find_nodes, fit_pools_to, is_located
+from .._checks import MAX_NODE_ID_LENGTH, is_located
 from .._terms import TERMS
 from ._base import EntryCall
 
@@ -151,6 +150,8 @@ class NodesFind(EntryCall):
         )
         if is_outsider(self._context, self._caller):
             return self._output.type(nodes=[])
+        from .._finding import NodeQuery, NodeSnapshot, add_shares_for, find_nodes, fit_pools_to  # slow to load
+
         query = NodeQuery(
             cpu=cpu,
             memory=memory,

@@ -24,17 +24,14 @@ from ...rules import client_peers, is_endpoint, node_key
 from ...schema import to_dict
 from ...signing import seal
 from ..fields import NetworkFields, PeerFields
+from ._ranges import LOCAL_RANGES, PRIVATE
 
 NodeOf = Callable[[str], NodeEntry]
 """Returns a node of the directory by its id."""
 
-PRIVATE = (IPv4Network("10.0.0.0/8"), IPv4Network("172.16.0.0/12"))
-"""The address pools for networks. The second is only used if the first is full, as Docker often uses parts of it."""
 MAX_NODES = 250
 PORTS = (range(2000, 9000), range(9000, 32768))
 """The ports of WireGuard. The second range is only used if the first is full; it ends below the ephemeral ports."""
-LOCAL_RANGES = (*PRIVATE, *map(ip_network, ("192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7")))
-"""Private, link-local and carrier-grade NAT addresses."""
 LOCAL_NAMES = (".local", ".lan", ".home", ".internal", ".arpa")
 """The suffixes of host names that only resolve in a LAN."""
 

@@ -1,6 +1,7 @@
 """The calls that change a running reservation (``docs/deploy.md``)."""
 
 from concurrent.futures import Future
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -11,16 +12,19 @@ from ...rules import KnownEntries, Purpose, ReservationState
 from ...rules.validation._moving_in import check_awaited_data
 from ..allocation._capacity import needs_sums
 from ..allocation._checks import revision_problems
-from ..runtime._access import Access, Role, sees_secrets
+from ..runtime._access import Role, sees_secrets
 from ..runtime._call import CallActor
 from ..runtime._context import Context
+from ..runtime._declaration import Access
 from ..transactions._accepting import with_accepted
 from ..transactions._changes import ChangeCause, ChangingCall, accept_by_rule, change_one, current_case, record_of
 from ..transactions._reading import reading
 from ..transactions._revisions import KEPT, SignedRevision, as_of, revisions_of, store_revision
 from ..transactions._signing import SigningCall, verify_revision
-from ..transactions._status import StatusBuilder
 from ..transactions._submission import Problems, Submission, look_up, read_submission
+
+if TYPE_CHECKING:
+    from ..transactions._status import StatusBuilder
 
 
 class ReservationChange(ChangingCall):
@@ -145,6 +149,12 @@ class _Change(msgspec.Struct):
         return after
 
 
+def _make_status_builder(context: Context) -> StatusBuilder:
+    from ..transactions._status import StatusBuilder  # slow to load
+
+    return StatusBuilder(context)
+
+
 def _reply(
     context: Context,
     case: ReservationState,
@@ -154,7 +164,7 @@ def _reply(
     with_text: bool = False,
 ) -> object:
     """Return a revision as replies have it. The revisions of one reply share their ``statuses``."""
-    statuses = statuses or StatusBuilder(context)
+    statuses = statuses or _make_status_builder(context)
     new, new_step = (context.registry.get(f"tfgrid.workloads.{name}.1").type for name in ("revision", "revision.step"))
     growth = rules.find_growth(case, revision.number)
     is_waiting = case.proposal is not None and case.proposal.number == revision.number
@@ -267,7 +277,7 @@ class ReservationRevisions(CallActor):
         if not stored:
             message = f"reservation {reservation_id} has no revision {number}, or it is not kept any more"
             raise NotFound(message, path="number", next_step=f"reservation history {reservation_id}")
-        statuses = StatusBuilder(context)
+        statuses = _make_status_builder(context)
         return self._output.type(
             revisions=[_reply(context, case, revision, statuses, with_text=bool(number)) for revision in stored],
             customer_tid=case.reservation.customer_tid,

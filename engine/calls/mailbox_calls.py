@@ -10,9 +10,10 @@ from ...bcdb import Transaction
 from ...errors import Conflict, InputError, Overloaded, PermissionDenied
 from ...rules import AVAILABLE, parse_gwid
 from ...rules.hosting._grants import LIVE_FEATURE, NodeQueryGrant, check_grant_time, is_grant_signed, read_grant
-from ..runtime._access import Access, Caller, acting_node, sees_queues
+from ..runtime._access import Caller, acting_node, sees_queues
 from ..runtime._call import CallActor
 from ..runtime._context import Context
+from ..runtime._declaration import Access
 from ..runtime._waiting import WaitingQuestions, WaitingRequest, check_wait
 from ..transactions._changes import case_of
 from ..transactions._reading import reading

@@ -18,9 +18,10 @@ from ..allocation._forgotten import (
     read_inventory,
     read_reported_id,
 )
-from ..runtime._access import Access, acting_node
+from ..runtime._access import acting_node
 from ..runtime._call import CallActor
 from ..runtime._context import Context
+from ..runtime._declaration import Access
 from ..transactions._changes import ChangingCall
 from ..transactions._inventories import compare_inventory, find_stored_case, is_deployed, replace_entry, store_inventory
 from ..transactions._outages import announce_restore

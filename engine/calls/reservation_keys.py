@@ -1,8 +1,9 @@
 """The call with which a node learns the keys of its customers."""
 
 from ...errors import PermissionDenied
-from ..runtime._access import Access, Role, sees_queues
+from ..runtime._access import Role, sees_queues
 from ..runtime._call import CallActor
+from ..runtime._declaration import Access
 from ..transactions._changes import record_of
 from ..transactions._reading import reading
 

@@ -8,9 +8,10 @@ from itertools import islice
 
 from ...errors import NotFound
 from ...rules import NextAction
-from ..runtime._access import Access, sees_queues
+from ..runtime._access import sees_queues
 from ..runtime._call import CallActor
 from ..runtime._context import Context
+from ..runtime._declaration import Access
 from ..runtime._tasks import PAY, TaskRow, WaitingReservation, urgency
 from ..transactions._node_tasks import APPROVE, COMPARE, OFFLINE, OUTAGE, NodeTask, NodeTasks
 from ..transactions._reading import check_numbers, current_tasks

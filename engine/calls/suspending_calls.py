@@ -9,7 +9,8 @@ from ...errors import InputError, PermissionDenied
 from ...rules.lifecycle._events import Resumed, Suspended
 from ...rules.reservation._suspensions import count_suspensions
 from ..allocation._acceptances import rules_for
-from ..runtime._access import Access, Role
+from ..runtime._access import Role
+from ..runtime._declaration import Access
 from ..transactions._changes import accept_by_rule, change_one
 from ..transactions._reporting import StateCall, stored_line
 

@@ -8,8 +8,9 @@ from collections.abc import Collection
 from ...bcdb import Filter
 from ...errors import PermissionDenied
 from ...rules import AVAILABLE, OPEN
-from ._access import Access, CallDeclaration, Caller, Request, Role
+from ._access import Caller, Request, Role
 from ._context import Context
+from ._declaration import Access, CallDeclaration
 
 _STRANGER = Caller(Role.stranger)
 _OWN_CALLS = frozenset(

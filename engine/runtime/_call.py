@@ -20,23 +20,20 @@ from ...bcdb import Store
 from ...common.request_limits import check_arguments
 from ...errors import InputError, Internal, Problem, WorkloadManagerError
 from ...schema import NOT_SET, Schema
-from ._access import (
-    HOST,
+from ._access import HOST, Caller, Request, check_access
+from ._actor import Actor, ActorReference
+from ._admission import admit_request
+from ._context import Context, id_of
+from ._declaration import (
     OWN_NAMESPACE,
     Access,
     CallDeclaration,
-    Caller,
     CallSchemas,
-    Request,
     add_replies,
-    check_access,
     name_arguments,
     read_call,
     schemas_of,
 )
-from ._actor import Actor, ActorReference
-from ._admission import admit_request
-from ._context import Context, id_of
 from ._replies import Reply
 
 _DEADLOCK_INTERVAL = 0.01  # seconds between two checks whether an actor and the store's writer wait for each other
@@ -118,7 +115,7 @@ class CallActor(Actor):
             cls.__doc__ = "\n\n".join((text, *shared))
             call = read_call(name, cls.__doc__, method, access=cls._access, aliases=cls._aliases)
             positional = takewhile(lambda argument: argument in call.required + call.optional, cls._positional)
-            cls._call = structs.replace(call, positional=tuple(positional))
+            cls._call = structs.replace(call, positional=tuple(positional), service=cls._service)
 
     def __init__(self, context: Context) -> None:
         super().__init__()

@@ -12,7 +12,7 @@ from ...bcdb import Store, Timekeeper
 from ...errors import NotFound, WorkloadManagerError
 from ...rules import KnownEntries, Settings, node_key
 from ...schema import Registry
-from ._access import OWN_NAMESPACE
+from ._declaration import OWN_NAMESPACE
 from ._documents import ReservationCodec
 from ._lookups import Directory, NodeLookup, Phonebook, UserLookup, find_each
 from ._metrics import Feed, Meters

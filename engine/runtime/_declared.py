@@ -12,7 +12,7 @@ from msgspec import Struct, structs
 
 from ...errors import InputError
 from ...schema import Registry, Schema, is_secret
-from ._access import OWN_NAMESPACE
+from ._declaration import OWN_NAMESPACE
 from ._replies import ErrorDetails, Reply
 
 logger = logging.getLogger(__name__)

@@ -30,7 +30,7 @@ from ...rules import (
 from ...rules.hosting._uploads import STALLED
 from ...rules.reservation._reports import CERTIFICATE_ENDS, TAKEN_PORTS
 from ...schema import Registry, Schema
-from ._access import add_replies
+from ._declaration import add_replies
 
 logger = logging.getLogger(__name__)
 

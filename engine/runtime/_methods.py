@@ -1,4 +1,4 @@
-"""Offers a call as a method of the handle, or of a client."""
+"""Offers a call as a method of the handle."""
 
 import inspect
 from collections.abc import Callable
@@ -6,8 +6,8 @@ from typing import Any
 
 import pykka
 
-from ._access import name_arguments
 from ._call import CallActor, call_of
+from ._declaration import name_arguments
 
 _ANY_ARGUMENTS = inspect.signature(lambda self, **arguments: None)  # noqa: ARG005 - as a plain actor takes them
 
@@ -26,7 +26,7 @@ def call_method(name: str, actor_class: type[pykka.ThreadingActor]) -> Callable[
     keywords = (each.name for each in signature.parameters.values() if each.kind is each.KEYWORD_ONLY)
     example = next(keywords, "argument")
 
-    def method(self: Any, *positional: object, **named: object) -> object:  # noqa: ANN401 - a handle or a client
+    def method(self: Any, *positional: object, **named: object) -> object:  # noqa: ANN401 - a handle
         arguments = name_arguments(name, names, positional, named, example) if positional else named
         return self._call(name, arguments)
 

@@ -5,7 +5,7 @@ import logging
 import math
 import os
 import threading
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection
 from concurrent.futures import Future
 from itertools import count
 from time import monotonic
@@ -17,12 +17,11 @@ from ...errors import InputError, WorkloadManagerError
 from ._access import Request
 from ._actor import PostponedReply
 from ._context import Context
+from ._declaration import MAX_WAIT
 from ._metrics import RateLimit
 
 logger = logging.getLogger(__name__)
 
-MAX_WAIT = 60
-"""The seconds that a poll can wait. Proxies give up on a request after that time."""
 _LONG_WAIT = 10  # seconds
 _INTERVAL = 0.1  # seconds between two checks for changes by other processes, and for polls whose time is over
 
@@ -39,18 +38,6 @@ class WaitingRequest(Request, frozen=True):
         """Wait no longer. Only one thread may call this."""
         if not self.ended.done():
             self.ended.set_result(None)
-
-
-def seconds_to_wait(call: str, message: object) -> float:
-    """Return for how long a call can wait on purpose, given its arguments or its request. Timeouts add this time."""
-    if call not in ("workloads_list", "tools_ask"):
-        return 0.0
-    arguments = message.arguments if isinstance(message, Request) else message
-    try:
-        seconds = float(arguments.get("wait") or 0) if isinstance(arguments, Mapping) else 0.0
-    except TypeError, ValueError, OverflowError:
-        return 0.0  # the call refuses it
-    return seconds if 0 < seconds <= MAX_WAIT else 0.0
 
 
 def check_wait(seconds: float) -> None:

@@ -2,7 +2,8 @@
 
 from ... import rules
 from ...errors import printable
-from ..runtime._access import Access, reports_unsigned
+from ..runtime._access import reports_unsigned
+from ..runtime._declaration import Access
 from ._changes import ChangingCall, case_of
 
 ASSUMED = "deletion_assumed"

@@ -9,8 +9,8 @@ from ... import rules
 from ...bcdb import Record, Transaction
 from ...errors import NotFound, PermissionDenied
 from ..allocation._acceptances import rules_for
-from ..runtime._access import Access
 from ..runtime._context import Context
+from ..runtime._declaration import Access
 from ._accepting import reuse_credit
 from ._changes import ChangeCause, ChangingCall, SingleUseSignature, accept_by_rule, change_one
 from ._revisions import SignedRevision, revisions_of

@@ -21,12 +21,6 @@ if TYPE_CHECKING:
     from ._server import SshServer
     from ._workload_access import WorkloadAccess
 else:
-    _LAZY_NAMES = {
-        "._workload_access": ["WorkloadAccess"],
-        "._ports": ["SshSockets", "check_port"],
-        "._server": ["SshServer"],
-    }
-    __getattr__, __dir__ = import_on_use(__name__, _LAZY_NAMES)
-
+    __getattr__, __dir__ = import_on_use(__name__)
 
 __all__ = ["SshServer", "SshSockets", "WorkloadAccess", "check_port"]

@@ -7,3 +7,16 @@ Begin with `_signed_text`, which reads the fields that the models do not have. `
 """
 
 __all__: list[str] = []
+
+from typing import TYPE_CHECKING
+
+from ...common.lazy_names import import_on_use
+
+if TYPE_CHECKING:  # what an order without options or revisions does not need
+    from ._backup_checks import check_backups
+    from ._option_checks import check_options
+    from ._plan import check_plan, find_highest_id, plan_of
+else:
+    __getattr__, __dir__ = import_on_use(__name__)
+
+__all__ = ["check_backups", "check_options", "check_plan", "find_highest_id", "plan_of"]

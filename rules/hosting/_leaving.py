@@ -1,7 +1,6 @@
 """What a customer can change to take her data away, whatever her farmer says (``docs/complaints.md``)."""
 
 from ..reservation._state import PendingRevision, ReservationState
-from ._plan import plan_of
 
 _MAX_CORES = 1
 _MAX_MEMORY = 2048  # MiB
@@ -14,4 +13,6 @@ def only_switches_backups(case: ReservationState, proposal: PendingRevision) -> 
         is_large = container.capacity.cpu > _MAX_CORES or container.capacity.memory > _MAX_MEMORY
         if container.workload_id in backup_ids and is_large:
             return False
+    from ._plan import plan_of  # slow to load
+
     return all(step.workload_id in backup_ids and step.action != "change" for step in plan_of(case, proposal))

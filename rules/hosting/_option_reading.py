@@ -11,7 +11,6 @@ from ...errors import InputError, Problem
 from ...schema import closest
 from ..reservation._options import OPTIONS_PATH, SEALABLE, Options, WorkloadOptions
 from ..reservation._terms import Site
-from ._option_checks import check_fields
 
 _MAX_HINTS = 100  # guessing is slow, and an error shows no more problems than these
 _EXPECTED: Mapping[object, str] = {
@@ -71,6 +70,8 @@ def unseal_options(
     mountpoints = [mount["mountpoint"] for mount in container.get("volumes", ())]
     if content is None:
         mountpoints = [*options.filled, *options.single_files]
+    from ._option_checks import check_fields  # slow to load
+
     problems += check_fields(whole, "sealed", container.get("entrypoint", ""), mountpoints)
     InputError.raise_if_any(problems)
     return whole

@@ -3,7 +3,7 @@
 The first lines of the docstrings are printed on the page ``docs/reference/states.md``.
 """
 
-from ..hosting._plan import plan_of
+from .. import hosting
 from ..reservation._enums import Purpose
 from ..reservation._quorum import quorum
 from ..reservation._state import ReservationState, Transition, with_fields
@@ -21,7 +21,7 @@ def mark_lost(case: ReservationState, event: events.NodeLost, now: int) -> Trans
     renewal = case.terms.renewal
     if renewal and renewal.request and 0 < event.seen < case.terms.requests[renewal.request - 1].epoch:
         since = min(since, event.seen)  # nobody has chosen to pay for a silent node
-    plan = plan_of(case, case.proposal) if case.proposal else ()
+    plan = hosting.plan_of(case, case.proposal) if case.proposal else ()
     if any(event.node_id in difference.node_ids for difference in plan):
         case = with_fields(case, proposal=None)  # the revision can never take effect
     if _awaits_deletion(case, event.node_id):

@@ -6,8 +6,8 @@ The first lines of the docstrings are printed on the page ``docs/reference/state
 from collections.abc import Collection
 
 from ...errors import Conflict, InputError
+from .. import hosting
 from ..hosting._leaving import only_switches_backups
-from ..hosting._plan import check_plan, find_highest_id, plan_of
 from ..hosting._signed_text import digest_of
 from ..money._refunds import waive_refund
 from ..money._shares import add_shares, compute_initial_rates, compute_initial_shares, is_larger, price_growth
@@ -103,7 +103,7 @@ def is_signed(case: ReservationState, _event: object, _now: int) -> bool:
     if quorum(case, Purpose.change).reached and quorum(case, Purpose.change_paid).reached:
         _check_proposal(case, case.proposal)
         return True
-    return not plan_of(case, case.proposal)
+    return not hosting.plan_of(case, case.proposal)
 
 
 def is_removal(case: ReservationState, event: events.Reported, _now: int) -> bool:
@@ -118,10 +118,10 @@ def _check_proposal(case: ReservationState, proposal: PendingRevision) -> None:
     A stop always can: a lost node finds it if it returns, and an expired app stays stopped if it is extended.
     A suspended app can get backups, as a move needs them.
     """
-    InputError.raise_if_any(check_plan(case, proposal))
+    InputError.raise_if_any(hosting.check_plan(case, proposal))
     stopped = {options.workload_id for options in proposal.options if options.stopped}
     is_leaving = is_wholly_suspended(case) and only_switches_backups(case, proposal)
-    for difference in plan_of(case, proposal):
+    for difference in hosting.plan_of(case, proposal):
         is_stop = difference.fields == ("stopped",) and difference.workload_id in stopped
         gwid = format_gwid(case.reservation.id, difference.workload_id)
         for node_id in difference.node_ids:
@@ -189,7 +189,7 @@ def apply_revision(case: ReservationState, event: events.ReservationEvent, now: 
     growth = case.growth
     if proposal is None:
         return Transition(case)
-    plan = plan_of(case, proposal)
+    plan = hosting.plan_of(case, proposal)
     since = max(now, proposal.epoch, changes.since + 1)
     rows = tuple([row for difference in plan for row in difference.rows])
     stamps = {
@@ -234,7 +234,7 @@ def drop_workload(case: ReservationState, event: events.Reported, _now: int) -> 
 def get_changes(case: ReservationState) -> RevisionSummary:
     """Return the `RevisionSummary` of a reservation; the initial ones if it has no revision."""
     return case.terms.changes or RevisionSummary(
-        digest_of(case.reservation.json), find_highest_id(case), compute_initial_shares(case)
+        digest_of(case.reservation.json), hosting.find_highest_id(case), compute_initial_shares(case)
     )
 
 

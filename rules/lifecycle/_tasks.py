@@ -7,7 +7,7 @@ import msgspec
 from ..hosting._uploads import needs_upload
 from ..money._due import is_free
 from ..money._refunds import refunds_of
-from ..reservation._enums import NextAction, Purpose
+from ..reservation._enums import SIGNING, NextAction, Purpose
 from ..reservation._partial_ends import has_only_gateways_left
 from ..reservation._quorum import quorum
 from ..reservation._reports import full_volumes, list_ending_certificates, list_taken_ports, reverted
@@ -16,9 +16,6 @@ from ..reservation._suspensions import is_wholly_suspended, list_expired_farmers
 from ._backing_up import compute_overdue_time, describe_long_pause, is_repository_damaged
 from ._renewing import is_renewal_planned
 from ._states import next_loss, next_stop
-
-SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
-"""The states that wait for signatures, with the purpose of the signatures."""
 
 _URGENT_WITHIN = 3 * 3600  # a reservation is urgent if it becomes invalid within this number of seconds
 _REPORT_TIMEOUT = 600  # it is also urgent if a node takes more seconds than this to report

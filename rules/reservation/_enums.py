@@ -63,3 +63,7 @@ PURPOSE_OF = {f"sign_{purpose.name}": purpose for purpose in Purpose}
 _CATEGORIES = ("zdb", "container", "network", "volume", "kubernetes")
 CATEGORY_OF = {WorkloadKind[name]: number for number, name in enumerate(_CATEGORIES)}
 """The category of a result by the kind of its workload; results number the kinds in another order."""
+
+
+SIGNING = {NextAction.create: Purpose.customer, NextAction.sign: Purpose.provision, NextAction.pay: Purpose.farmer}
+"""The states that wait for signatures, with the purpose of the signatures."""

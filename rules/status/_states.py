@@ -9,8 +9,7 @@ from typing import NamedTuple
 
 from ...models.documents import Data, Result
 from ...models.replies import ReservationWithStatus, StatusWorkload
-from ..lifecycle._tasks import SIGNING
-from ..reservation._enums import NextAction
+from ..reservation._enums import SIGNING, NextAction
 from ..reservation._partial_ends import has_only_gateways_left
 from ..reservation._reports import read_served_urls
 from ..reservation._state import Placement, ReservationState

@@ -12,7 +12,7 @@ import msgspec
 
 from ...common.words import brief, shown
 from ...engine import Access, schemas_of, sees_queues
-from ...engine.runtime._access import OWN_NAMESPACE, read_call
+from ...engine.runtime._declaration import OWN_NAMESPACE, read_call
 from ...errors import InputError, NotFound, PermissionDenied, Problem
 from ...schema import NOT_SET, NOT_SET_64, Property, Schema, near_miss
 from .._access import LOGIN, WATCH

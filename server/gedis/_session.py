@@ -16,7 +16,8 @@ import msgspec
 
 from ...directory._checks import MAX_NODE_ID_LENGTH
 from ...engine import Caller, ErrorDetails, Request, Role
-from ...engine.runtime._waiting import WaitingRequest, seconds_to_wait
+from ...engine.runtime._declaration import seconds_to_wait
+from ...engine.runtime._waiting import WaitingRequest
 from ...errors import PermissionDenied, WorkloadManagerError
 from .._access import LOGIN, Challenge, remember
 from .._budget import ConnectionSlot

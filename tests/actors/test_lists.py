@@ -275,3 +275,14 @@ def test_a_reservation_leaves_the_list_of_its_old_state(new_world):
     new_world.sign(reservation, "customer", new_world.alice)
     assert list_ids("sign") == [reservation.id]
     assert list_ids("create") == [], "it is still listed"
+
+
+def test_an_overview_has_the_parties_and_the_status_without_the_workloads(world):
+    made = world.bring("deploy")
+    asked = {"cursor": made.id, "limit": 1, "status": True}
+    whole, short = (world.manager.reservation_list(**asked, overview=overview) for overview in (False, True))
+    (reservation,), (status,) = short.reservations, short.statuses
+    assert (reservation.id, reservation.customer_tid, reservation.next_action) == (made.id, made.customer_tid, "deploy")
+    assert (status.summary, status.ends) == (whole.statuses[0].summary, whole.statuses[0].ends)
+    assert (reservation.json, reservation.data_reservation.volumes, status.workloads) == ("", [], [])
+    assert whole.reservations[0].data_reservation.volumes

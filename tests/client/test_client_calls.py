@@ -236,6 +236,23 @@ print('redis' in sys.modules)
     assert (done.stdout, done.stderr) == ("True\n", "")
 
 
+@pytest.mark.process
+def test_a_client_loads_no_actor_and_no_store_until_it_is_asked_for_help():
+    code = """
+import pydoc, sys, workloadmanager
+client = workloadmanager.connect(sys.argv[1])
+client.reservation_list(status=True)
+print({'pykka', 'lmdb', 'workloadmanager.host'} & sys.modules.keys())
+print(pydoc.plain(pydoc.render_doc(client.reservation_list)))
+"""
+    with workloadmanager.start(":memory:", gedis="tcp://127.0.0.1:0") as manager:
+        command = [sys.executable, "-c", code, str(manager.addresses[0])]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert (done.stdout.splitlines()[:1], done.stderr) == (["set()"], "")
+    assert "reservation_list(" in done.stdout
+    assert "Return the reservations that match all filters" in done.stdout
+
+
 WRONG_OPTIONS = [
     {"address": "http://localhost"},
     {"address": "tls://localhost:0"},

@@ -196,7 +196,7 @@ in_child(lambda: print(package.workloadmanager.start().reservation_list().reserv
     assert (done.stdout, done.stderr) == ("[]\n", "")
 
 
-def test_the_eleven_calls_load_at_most_37_000_lines(repository):
+def test_the_eleven_calls_load_at_most_34_000_lines(repository):
     code = """
 import sys
 sys.path.append(sys.argv[1])
@@ -212,4 +212,4 @@ print(sum(Path(file).read_bytes().count(b"\\n") for file in files if file))
 """
     done = run(code, str(repository / "tests"))
     assert done.stderr == ""
-    assert int(done.stdout) <= 37_000
+    assert int(done.stdout) <= 34_000

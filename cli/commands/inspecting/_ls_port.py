@@ -12,7 +12,7 @@ from ..._lazy import apps, rules
 from ..._session import Session
 from ...reservations._customer import OwnKey, find_signer
 from ...reservations._waiting import State
-from ..customer._reservation import show_reservations
+from ..customer._reservation import ReservationFilters, show_reservations
 from ..customer._services import OneService, read_services, select_services
 from ..customer._streams import complain
 from ..customer._up_files import CustomerLookup, Name
@@ -28,7 +28,10 @@ def list_apps(
     """With --json or --csv, this is reservation list for your own reservations."""
     states = [] if with_ended else [state for number, state in enumerate(State) if number in rules.OPEN]
     empty = "You have no apps." if with_ended else "You have no apps; --all also lists those that are over."
-    show_reservations(session, states, {"customer_tid": find_signer(session, key).tid}, empty=empty, next_step="up")
+    filters = ReservationFilters(customer_tid=find_signer(session, key).tid)
+    if not (session.as_json or "as_csv" in session.obj):
+        filters["overview"] = True
+    show_reservations(session, states, filters, empty=empty, next_step="up")
 
 
 @command("port", "web 80")

@@ -7,7 +7,7 @@ from ....common.address import CONTAINER_RESOLVER
 from ....common.words import brief
 from ....rules import EmbeddedFile
 from ....rules.hosting._data_layout import find_mountpoint
-from ...placement._network import LOCAL_RANGES
+from ...placement._ranges import LOCAL_RANGES
 from .._project import DOCKERS_RESOLVER, RESOLV_CONF, Service
 from .._reader import ComposeReader
 
