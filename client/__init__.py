@@ -7,6 +7,7 @@
     invitations                               the links with which invited users choose their keys
     status/                                   what people are told about an app, given its status
     key_files, web_names, image_registry      key files, typed host names, and the API of registries
+    _registry_origin                          where that API is
     _ssh, ssh_protocol, _node_logs            a customer's direct connections to a node: tools and logs
     _tunnel                                   whether this computer is in the network of a reservation
 """

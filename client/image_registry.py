@@ -9,9 +9,8 @@ import json
 import re
 import sys
 from collections.abc import Mapping
-from contextlib import closing, suppress
+from contextlib import closing
 from http import HTTPStatus
-from ipaddress import ip_address
 from types import SimpleNamespace
 from typing import Any, NamedTuple, Protocol
 from urllib.parse import unquote, urlencode, urljoin, urlsplit
@@ -20,6 +19,7 @@ from urllib.request import getproxies, proxy_bypass
 import urllib3
 
 from ..common.tls import make_client_context
+from ._registry_origin import is_loopback_url
 
 __all__: list[str] = []  # nothing here is for other programs
 
@@ -59,19 +59,6 @@ class _Response(NamedTuple):
     digest: str
 
 
-def api_origin(registry: str) -> str:
-    """Return the base URL of a registry's API. As in Docker, only a registry on loopback has no TLS."""
-    scheme = "http" if _is_loopback(f"//{registry}") else "https"
-    return f"{scheme}://{'registry-1.docker.io' if registry == 'docker.io' else registry}"
-
-
-def _is_loopback(url: str) -> bool:
-    host = urlsplit(url).hostname or ""
-    with suppress(ValueError):
-        return ip_address(host).is_loopback
-    return host == "localhost"
-
-
 def _is_public(host: str) -> bool:
     from ..rules import may_pull_from  # slow to load, and few requests lead to another host
 
@@ -97,7 +84,7 @@ class ImageRepository:
         self._authorization = ""
         pair = f"{login.username}:{login.password}" if login else ""
         self._basic = pair and f"Basic {base64.b64encode(pair.encode()).decode()}"
-        self._proxies = {} if _is_loopback(origin) else getproxies()
+        self._proxies = {} if is_loopback_url(origin) else getproxies()
         self._pools: dict[str, urllib3.PoolManager] = {}  # by proxy
 
     def close(self) -> None:
@@ -169,7 +156,7 @@ class ImageRepository:
         parts = urlsplit(url)
         own = urlsplit(self._origin)
         is_own = (parts.scheme, parts.hostname) == (own.scheme, own.hostname)
-        if not is_own and (parts.scheme != "https" or _is_loopback(url) or not _is_public(parts.netloc)):
+        if not is_own and (parts.scheme != "https" or is_loopback_url(url) or not _is_public(parts.netloc)):
             raise ValueError(f"the registry refers to {url}")
         return url
 

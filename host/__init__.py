@@ -12,9 +12,6 @@ if TYPE_CHECKING:
     from ._discovery import PackageRecord, PackageRecords, PackageStatus, Stage
     from ._handle import CONTENT_TYPE, WorkloadManager
     from ._health import (
-        Check,
-        CheckState,
-        Health,
         backup_check,
         certificate_check,
         clock_check,
@@ -24,6 +21,7 @@ if TYPE_CHECKING:
         space_check,
         usage_check,
     )
+    from ._health_report import Check, CheckState, Health
     from ._manifest import folder_at, folders_of, is_package_name, read_manifest
     from ._runtime import CallDispatcher, PackageContext, Runtime, ServerCounters
     from ._start import default_path, read_fields, read_settings, start_host

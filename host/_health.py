@@ -4,13 +4,8 @@ import os
 import shutil
 import time
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
-from enum import StrEnum
 from math import inf
 from pathlib import Path
-from typing import Any, Self
-
-import msgspec
 
 from ..bcdb import StoreMetrics, is_folder
 from ..bcdb._refusals import read_refusals
@@ -19,6 +14,7 @@ from ..engine import clock_warning
 from ..engine.calls.recovery_calls import describe_recovery
 from ..errors import WorkloadManagerError
 from ..rules import NextAction
+from ._health_report import Check, CheckState, Health
 from ._runtime import Runtime
 
 _NEARLY_FULL = 0.8  # the share of a limit from which a check warns
@@ -33,47 +29,6 @@ _MAX_BACKUP_AGE = 26 * 3600  # the age from which a backup is too old: a day, an
 _MAX_TIME = 253_402_300_799  # the end of the year 9999; a damaged store can have later times, which cannot be formatted
 _WRITER_TIMEOUT = 2.0  # seconds after which a writer that is busy with the same changes counts as hung
 _RECENTLY = 60.0  # for how many seconds the health reports a change that the disk refused
-
-
-class CheckState(StrEnum):
-    """The result of a health check: ok, a warning, or wrong."""
-
-    ok = "ok"
-    warning = "warning"
-    wrong = "wrong"
-
-
-@dataclass(frozen=True, slots=True)
-class Check:
-    """The outcome of one health check of the server: its name, its state, a message, and what to do next."""
-
-    name: str  # one word
-    state: CheckState
-    sentence: str  # what was found
-    next: str = ""  # what to do; can be empty
-
-
-@dataclass(frozen=True, slots=True)
-class Health:
-    """The health of a workload manager, with all checks."""
-
-    alive: bool  # whether its threads run and its writer answers; if not, restart it
-    ready: bool  # whether it accepts work; if not, the checks say why
-    checks: tuple[Check, ...]
-
-    @classmethod
-    def of(cls, facts: Mapping[str, Any]) -> Self:
-        """Return the health for the result of `as_dict`.
-
-        Raises:
-            ValueError: the argument has another form.
-        """
-        return msgspec.convert(facts, cls)
-
-    def as_dict(self) -> dict[str, Any]:
-        """Return it as plain data."""
-        data: dict[str, Any] = msgspec.json.decode(msgspec.json.encode(self))
-        return data
 
 
 def health_of(runtime: Runtime) -> Health:

@@ -42,7 +42,7 @@ $run -d --name web -m 128m -v ./site.conf:/etc/nginx/conf.d/default.conf:ro dock
 """What the Compose file says, with its health checks and their interval. It makes no network."""
 
 HOST = "grid.example"
-MEMORY_BUDGET = 250 * 2**20
+MEMORY_BUDGET = 200 * 2**20
 IDLE_SECONDS = 20
 """How long nothing is asked of the host before each reading."""
 PROGRAMS = {"server": "workloadmanager.* serve ", "agent": "workloadmanager.* node run ", "Caddy": "caddy run "}

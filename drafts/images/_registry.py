@@ -12,7 +12,8 @@ from typing import Any, Literal, NamedTuple
 from urllib.parse import urlsplit
 from urllib.request import getproxies
 
-from ...client.image_registry import ImageRepository, RegistryError, api_origin
+from ...client._registry_origin import api_origin
+from ...client.image_registry import ImageRepository, RegistryError
 from ...common.platforms import name_platform
 from ...rules import IMAGE_NAME, RegistryLogin, registry_of
 from ..inputs._site_syntax import tcp_ports_in

@@ -21,7 +21,8 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from ...client import image_registry
+from ... import client
+from ...client._registry_origin import api_origin
 from ...common.platforms import ARCHITECTURE, list_platforms, read_levels
 from ...rules import IMAGE_NAME, RegistryLogin, may_pull_from, registry_of
 from ..network._lan import Lan, resolve
@@ -152,7 +153,7 @@ class Registries:
         question = msgspec.json.encode((*source, login, tag)).decode()
         try:
             digest = run_filtered(
-                sys.executable, "-P", "-m", image_registry.__name__, stdin=question, timeout=QUERY_TIMEOUT
+                sys.executable, "-P", "-m", f"{client.__name__}.image_registry", stdin=question, timeout=QUERY_TIMEOUT
             )
         except RuntimeError:  # the pull says why
             return None
@@ -166,7 +167,7 @@ class Registries:
         if set(prefixes) - {registry} or settings.get("Mirrors") or settings.get("Blocked"):
             return None
         host, _, path = f"{settings.get('Location') or registry}/{path}".partition("/")
-        return f"http://{host}" if settings.get("Insecure") else image_registry.api_origin(host), path
+        return f"http://{host}" if settings.get("Insecure") else api_origin(host), path
 
     def _reword(self, error: RuntimeError, registry: str, lan: Lan) -> RuntimeError:
         """Return the error of a failed pull for its customer."""
