@@ -75,7 +75,7 @@ def _find_neighbours(
 ) -> list[PlacedService]:
     if not any(member.options.ports or member.options.shared_networks for member in own):
         return []
-    return list_neighbours(drafts.CustomerReservations(manager, tid).entries, name, own_id)
+    return list_neighbours(drafts.CustomerReservations(manager, tid).list_connected(), name, own_id)
 
 
 def _holds_ports(member: PlacedService) -> bool:

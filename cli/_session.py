@@ -363,13 +363,13 @@ class Session(typer.Context):
         """Return a column with names instead of ids, as far as the manager tells them: one query for all rows."""
         names = dict[str, str]()
         with suppress(WorkloadManagerError):  # a server may hide them from strangers
+            ids = {part for row in rows for part in column.text(row).split(", ")}
             if column.ids_of == "node":
-                ids = {part for row in rows for part in column.text(row).split(", ")}
                 names |= self.manager.directory.names_of(ids)
-            elif rows:
-                if "user_names" not in self.obj:
-                    self.obj["user_names"] = {str(user.id): user.name for user in self.manager.phonebook.list()}
-                names = self.obj["user_names"]
+            else:
+                names = self.obj.setdefault("user_names", {})
+                if tids := sorted(int(tid) for tid in ids - names.keys() if tid.isdecimal()):
+                    names |= {str(user.id): user.name for user in self.manager.users_list(tids=tids).users}
 
         def text(row: Row) -> str:
             return ", ".join(names.get(part, part) for part in column.text(row).split(", "))

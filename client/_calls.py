@@ -110,7 +110,7 @@ async def read_pages(name: str, arguments: Mapping[str, Any], read_page: ReadPag
         page, has_more = await read_page({**arguments, "cursor": cursor, "limit": max(0, limit - len(entries))})
         entries += getattr(page, field)
         if arguments.get("status"):
-            reply.statuses += page.statuses
+            reply.statuses.extend(page.statuses)  # an assignment would convert them all again
     return reply
 
 

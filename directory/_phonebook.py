@@ -4,7 +4,7 @@ import builtins
 import hashlib
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from json import loads
 
 import msgspec
@@ -254,14 +254,24 @@ class Phonebook:
         """
         return self.fill_page(PageBudget(limit, size), name=name, email=email, cursor=cursor)
 
-    def fill_page(self, page: PageBudget, *, name: str, email: str, cursor: int) -> builtins.list[UserEntry]:
-        """Return as many of those users as a page holds."""
-        return self.users.list(
-            page,
-            where=("name", same_name(name)) if name else ("email", same_name(email)) if email else None,
-            after=max(cursor - 1, 0),
-            fits=lambda user: not email or same_name(user.email) == same_name(email),
-        )
+    def fill_page(
+        self,
+        page: PageBudget,
+        *,
+        name: str,
+        email: str,
+        cursor: int,
+        tids: Collection[int] = (),
+        pubkeys: Collection[str] = (),
+    ) -> builtins.list[UserEntry]:
+        """Return as many of those users as a page holds. If there are ``tids`` or ``pubkeys``, only those count."""
+
+        def fits(user: UserEntry) -> bool:
+            is_listed = (not tids or user.id in tids) and (not pubkeys or user.pubkey in pubkeys)
+            return is_listed and (not email or same_name(user.email) == same_name(email))
+
+        where = ("name", same_name(name)) if name else ("email", same_name(email)) if email else None
+        return self.users.list(page, where=where, after=max(cursor - 1, 0), fits=fits)
 
 
 def verify_signature(public_key: str, signature: str, message: bytes, title: str) -> None:

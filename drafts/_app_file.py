@@ -224,7 +224,7 @@ class AppDefinition(NamedApp):
         if backup and (store := find_store_of(self._manager, customer.tid, backup.options["backup"]["to"])):
             requirements = replace(requirements, avoided=requirements.avoided | store.node_ids)
         apps = self._list_reservations(customer.tid)
-        requirements = narrow_nodes(self._manager, customer.tid, self._spec, lambda: apps.entries, requirements)
+        requirements = narrow_nodes(self._manager, customer.tid, self._spec, apps.list_connected, requirements)
         return replace(self._sources, requirements=requirements)
 
     def _dry_run(self, tid: int, data: Fields) -> ReservationWithStatus:

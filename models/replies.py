@@ -34,6 +34,7 @@ SCHEMAS = {
     "StatusPayment": "tfgrid.workloads.status.payment.1",
     "StatusRefund": "tfgrid.workloads.status.refund.1",
     "StatusSuspension": "tfgrid.workloads.status.suspension.1",
+    "TakenNetworks": f"{_CALL}.networks_taken.out",
     # Who has to act
     "Attention": f"{_CALL}.reservations_attention.out",
     "AttentionCounts": "tfgrid.workloads.attention.counts.1",

@@ -87,7 +87,7 @@ def _list_possible_signers(session: Session, key: str, user: str) -> list[int]:
         else:
             public_keys = set(_list_local_keys(session))
         if public_keys:
-            return [holder.id for holder in session.manager.phonebook.list() if holder.pubkey in public_keys]
+            return [holder.id for holder in session.manager.users_list(pubkeys=sorted(public_keys)).users]
     return []
 
 
@@ -130,9 +130,8 @@ def _find_key(session: Session, tid: int) -> str:
 def _find_holder(session: Session, key: str) -> int:
     """Return the threebot id of the only user with a key."""
     public_key = session.key_file(key).public_key
-    users = session.manager.phonebook.list()
-    holders = [user.id for user in users if user.pubkey == public_key]
-    if not holders and any(user.name == key for user in users):
+    holders = [user.id for user in session.manager.users_list(pubkeys=[public_key]).users]
+    if not holders and any(user.name == key for user in session.manager.phonebook.list()):
         message = f"this is not the key that the phonebook has of {key}; if that one is lost"
         if not session.may_act_as("operator"):
             raise NotFound(f"{message}, ask the operator to replace it")
@@ -149,8 +148,10 @@ def _find_only_key(session: Session) -> str:
     """Return the name of the only local key that belongs to a user. Keys of nodes do not count."""
     if session.has_key_variable:
         return KEY_VARIABLE
-    users = {user.pubkey for user in session.manager.phonebook.list()}
-    names = {public_key: name for public_key, name in _list_local_keys(session).items() if public_key in users}
+    local = _list_local_keys(session)
+    users = session.manager.users_list(pubkeys=list(local), limit=0 if local else 1).users  # a missing grid comes first
+    held = {user.pubkey for user in users}
+    names = {public_key: name for public_key, name in local.items() if public_key in held}
     if not names:
         raise NotFound("you have no key of a user yet", next_step="user add NAME")
     if len(names) > 1:

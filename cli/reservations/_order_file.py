@@ -63,7 +63,7 @@ def _own_tid(session: Session, key: signing.Key | None) -> int:
     """Return the only user with the key, or else the one who is logged in; 0 for nobody."""
     role, _, name = (session.option("role") or "").partition(":")
     with suppress(WorkloadManagerError):  # the registration asks for the customer
-        holders = [user.id for user in session.manager.phonebook.list() if user.pubkey == key.public_key] if key else []
+        holders = [user.id for user in session.manager.users_list(pubkeys=[key.public_key]).users] if key else []
         if len(holders) == 1:
             return holders[0]
         if role == "user":

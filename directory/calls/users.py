@@ -1,5 +1,6 @@
 """The calls about users."""
 
+from collections.abc import Sequence
 from concurrent.futures import Future
 from functools import partial
 from json import loads
@@ -131,6 +132,8 @@ class UsersList(_UserCall):
     email = (S)    # only with this address, ignoring case
     cursor = (I)   # only with this threebot id or a higher one
     limit = (I)    # the maximum number; 0 for all
+    tids = (LI)    # only with one of these threebot ids
+    pubkeys = (LS) # only with one of these public keys
     ```
 
     ```out
@@ -138,12 +141,21 @@ class UsersList(_UserCall):
     ```
     """
 
-    def users_list(self, *, name: str = "", email: str = "", cursor: int = 0, limit: int = 0) -> object:
+    def users_list(
+        self,
+        *,
+        name: str = "",
+        email: str = "",
+        cursor: int = 0,
+        limit: int = 0,
+        tids: Sequence[int] = (),
+        pubkeys: Sequence[str] = (),
+    ) -> object:
         check_numbers(cursor=cursor, limit=limit)
         if email and self._caller.role not in _SEE_ADDRESSES:
             raise PermissionDenied("only the operator can search by email address", path="email")
         page = PageBudget.of(self._request, limit, _MAX_PAGE_SIZE)
-        users = self._phonebook.fill_page(page, name=name, email=email, cursor=cursor)
+        users = self._phonebook.fill_page(page, name=name, email=email, cursor=cursor, tids={*tids}, pubkeys={*pubkeys})
         return self._output.type(users=[self._shown(user) for user in users])
 
 

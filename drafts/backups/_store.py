@@ -107,7 +107,7 @@ def is_store(reservation: Reservation, status: Status) -> bool:
 
 def list_stores(manager: Manager, tid: int) -> list[BackupStore]:
     """Return a customer's stores."""
-    return [BackupStore(*entry) for entry in CustomerReservations(manager, tid).entries if is_store(*entry)]
+    return [BackupStore(*entry) for entry in CustomerReservations(manager, tid).list_stores() if is_store(*entry)]
 
 
 def find_store(manager: Manager, tid: int, name: str) -> BackupStore:

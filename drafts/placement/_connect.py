@@ -7,7 +7,6 @@ from typing import Any
 from ...errors import InputError, as_warning
 from ...models.documents import NodeEntry
 from ...models.manager import Manager
-from ...rules import OPEN
 from ..inputs._requirements import Requirements
 from ..inputs._types import Fields
 from ._gateways import Gateways
@@ -71,30 +70,16 @@ def _network_for(
     manager: Manager, tid: int, nodes: Sequence[NodeEntry], requirements: Requirements, gateways: list[str]
 ) -> Network:
     """Create a network with free ports, whose name and CIDR differ from the customer's other networks."""
-    reservations = manager.reservation_list(customer_tid=tid, state=list(OPEN)).reservations
-    others = [network for each in reservations for network in each.data_reservation.networks]
-    taken = {network.name for network in others}
+    taken = manager.networks_taken(customer_tid=tid, node_ids=[node.node_id for node in nodes])
     names = chain([requirements.network], (f"{requirements.network}-{number}" for number in count(2)))
-    name = next(each for each in names if each not in taken)
-    ranges = [each.iprange for each in others]
-    ports = {node.node_id: _ordered_ports(manager, node.node_id) for node in nodes}
+    name = next(each for each in names if each not in taken.names)
+    ports = {node_id: set(ordered) for node_id, ordered in taken.ports.items()}  # a node reports only those in use
     access: Fields = {
         "with_access": requirements.with_access,
         "computer": requirements.computer,
         "seed": requirements.seed,
     }
-    return make_network(name, nodes, taken=ranges, ports=ports, gateways=gateways, **access)
-
-
-def _ordered_ports(manager: Manager, node_id: str) -> set[int]:
-    """Return the WireGuard ports of all open reservations on a node. The node itself reports only those in use."""
-    return {
-        resource.wireguard_listen_port
-        for reservation in manager.reservation_list(node_id=node_id, state=list(OPEN)).reservations
-        for network in reservation.data_reservation.networks
-        for resource in network.network_resources
-        if resource.node_id == node_id
-    }
+    return make_network(name, nodes, taken=taken.ranges, ports=ports, gateways=gateways, **access)
 
 
 def _lacking_keys(manager: Manager, nodes: Sequence[NodeEntry]) -> Iterator[str]:

@@ -4,10 +4,11 @@ from bisect import bisect_left
 from collections.abc import Sequence
 from decimal import Decimal
 from enum import IntEnum
+from hashlib import blake2b
 from typing import NamedTuple
 
 from ... import rules
-from ...bcdb import Filter, Reader
+from ...bcdb import Filter, Reader, Record
 from ...common.words import DAY
 from ...rules import ReservationState
 from ...rules.lifecycle._renewing import (
@@ -29,6 +30,9 @@ from ._book import Balance, read_balance
 
 _LOW_WITHIN = 21 * DAY  # a renewal is due a week before the end, which leaves two weeks for a transfer
 _HORIZON = 122  # renewals, which are ten years
+_MAX_CACHED_PRICES = 10_000
+
+_renewal_prices: dict[tuple[bytes, BalanceKey], tuple[int, Decimal]] = {}  # by the digest of a stored reservation
 
 
 class Forecast(NamedTuple):
@@ -204,12 +208,26 @@ def _lasts_beyond(context: Context, reader: Reader, balance: Balance, case: Rese
     """Return whether a balance pays an app's renewals up to a time. Most are high enough without asking the rules."""
     key = balance.key
     most = Decimal(0)
-    for other in _list_renewing(context, reader, key):
-        if begins := range(other.end_of(key.farmer_tid), time + PERIOD, PERIOD):
-            most += len(begins) * _price_time(other, key, PERIOD)
+    for record in reader.find(_select_running(key)):
+        end, price = _read_renewal_price(context, record, key)
+        most += len(range(end, time + PERIOD, PERIOD)) * price
     if most <= balance.amount:
         return True
     return not 0 < forecast_balance(context, reader, balance).shortfalls.get(case.reservation.id, 0) <= time
+
+
+def _read_renewal_price(context: Context, record: Record, key: BalanceKey) -> tuple[int, Decimal]:
+    """Return the end of an app, and what a renewal would take from a balance. Each status asks this of all its apps."""
+    content = (blake2b(record.body, digest_size=16).digest(), key)
+    if (known := _renewal_prices.get(content)) is None:
+        case = context.documents.readable(record)
+        known = (0, Decimal(0))
+        if case and _wants_renewal(case, key):
+            known = (case.end_of(key.farmer_tid), _price_time(case, key, PERIOD))
+        if len(_renewal_prices) >= _MAX_CACHED_PRICES:
+            _renewal_prices.clear()
+        _renewal_prices[content] = known
+    return known
 
 
 def _list_keys(case: ReservationState) -> set[BalanceKey]:
@@ -220,14 +238,18 @@ def _list_keys(case: ReservationState) -> set[BalanceKey]:
 
 def _list_renewing(context: Context, reader: Reader, key: BalanceKey) -> list[ReservationState]:
     """Return the apps whose customer wants them renewed, and which have a price for this balance."""
-    running = Filter(customer_tid=key.customer_tid, states=(int(rules.NextAction.deploy),))
+    cases = filter(None, map(context.documents.readable, list(reader.find(_select_running(key)))))
     return [
-        case
-        for case in filter(None, map(context.documents.readable, list(reader.find(running))))
-        if get_agreed_end(case, key.customer_tid) > case.end_of(key.farmer_tid)
-        and key in _list_keys(case)
-        and not find_successor_id(context.documents, reader, case)
+        case for case in cases if _wants_renewal(case, key) and not find_successor_id(context.documents, reader, case)
     ]
+
+
+def _select_running(key: BalanceKey) -> Filter:
+    return Filter(customer_tid=key.customer_tid, states=(int(rules.NextAction.deploy),))
+
+
+def _wants_renewal(case: ReservationState, key: BalanceKey) -> bool:
+    return get_agreed_end(case, key.customer_tid) > case.end_of(key.farmer_tid) and key in _list_keys(case)
 
 
 def _price_time(case: ReservationState, key: BalanceKey, seconds: int) -> Decimal:

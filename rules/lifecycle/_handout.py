@@ -173,7 +173,7 @@ def without_secrets[Document](document: Document) -> Document:
     """
     cleared: Any = _clear_secrets("", document)
     if hasattr(cleared, "results"):
-        cleared.results = [hide_logs(result) for result in cleared.results]
+        cleared = with_fields(cleared, results=[hide_logs(result) for result in cleared.results])
     return cast("Document", cleared)
 
 

@@ -1,7 +1,8 @@
 """What lists, polls and gets return, and in what order."""
 
 import pytest
-from support.world import World
+from support.revisions import FEATURES, App, offer_change
+from support.world import World, user
 
 from workloadmanager.actors import Request
 from workloadmanager.errors import InputError
@@ -286,3 +287,37 @@ def test_an_overview_has_the_parties_and_the_status_without_the_workloads(world)
     assert (status.summary, status.ends) == (whole.statuses[0].summary, whole.statuses[0].ends)
     assert (reservation.json, reservation.data_reservation.volumes, status.workloads) == ("", [], [])
     assert whole.reservations[0].data_reservation.volumes
+
+
+def test_a_list_has_only_the_reservations_with_a_trait_and_tells_options_only_to_parties(new_world):
+    nameless, app = new_world.bring("deploy"), App(new_world)
+    assert ids(new_world, having="no_name") == [nameless.id]
+    assert ids(new_world, having="ports_or_networks") == ids(new_world, having="backup_store") == []
+    offer_change(new_world, new_world.north, [*FEATURES, "shared_networks"])
+    draft = app.edited(3, environment={"BACKUP_REPOSITORIES": ""})
+    draft["options"][-1]["shared_networks"] = {"proxy": ["web"]}
+    app.change(draft)
+    for trait in ("ports_or_networks", "backup_store"):
+        assert ids(new_world, having=trait, caller=user(new_world.alice)) == [app.id]
+        assert ids(new_world, having=trait, caller=user(new_world.mallory)) == []
+    with pytest.raises(InputError, match="having: must be one of no_name"):
+        ids(new_world, having="ports")
+
+
+def test_a_new_network_learns_what_its_customer_and_its_nodes_have_taken(new_world):
+    App(new_world)
+    north, south = new_world.north.node_id, new_world.south.node_id
+    own, other = (
+        new_world.call("networks_taken", customer_tid=person.tid, node_ids=[north, south])
+        for person in (new_world.alice, new_world.bob)
+    )
+    assert (own.names, own.ranges, other.names, other.ranges) == (["app"], ["10.1.0.0/16"], [], [])
+    assert own.ports == other.ports == {north: [6000], south: []}
+
+
+def test_users_are_found_by_some_ids_or_keys(world):
+    def find(**filters):
+        return [found.id for found in world.call("users_list", **filters).users]
+
+    assert find(tids=[world.bob.tid, world.alice.tid, 10**6]) == [world.alice.tid, world.bob.tid]
+    assert find(pubkeys=[world.bob.key.public_key, "00"]) == [world.bob.tid]

@@ -32,7 +32,7 @@ QUEUES = {"tools_poll"}
 WHOLE = {
     *(f"sign_{purpose}" for purpose in ("customer", "provision", "farmer", "delete", "decline", "renew", "deposit")),
     *("sign_extend", "sign_extend_paid", "sign_change", "sign_change_paid", "reservation_revisions"),
-    *("reservation_keys", "recovery_report", "recovery_get", "farms_accept", "farms_terms"),
+    *("networks_taken", "reservation_keys", "recovery_report", "recovery_get", "farms_accept", "farms_terms"),
     *("users_get_notifications", "users_set_notifications"),
 }
 """These return all entries of one document, which has a limit of its own."""
@@ -101,7 +101,7 @@ def test_a_list_has_all_that_was_asked_for_or_says_that_there_is_more(world, cli
     assert stored >= 4
     wanted = min(limit.get("limit") or stored, stored)
     for manager in (world.manager, client):
-        reply = to_dict(manager._call(call, arguments | limit))
+        reply = to_dict(getattr(manager, call)(**arguments | limit))
         assert len(reply[field]) == wanted or (call == "reservations_attention" and reply["more"])
     for name, ask in interfaces.items():
         if route or name != "get":

@@ -87,3 +87,12 @@ def test_it_survives_a_restart(tmp_path):
         say(first, running, "loading the image")
     with World(path=str(tmp_path)) as second:
         assert message(second, running) == ("pending", "loading the image")
+
+
+def test_the_bytes_of_a_pull_are_in_the_status_unless_they_are_impossible(world):
+    one = world.bring("deploy")
+    pull = {"image": "nginx", "done": 1, "total": 70}
+    world.call("workload_progress", gwid=f"{one.id}-1", message="any words", pull=pull)
+    assert world.status(one).workloads[0].pull == pull
+    for wrong in ({"done": 0, "total": 0}, {"done": 71}, {"done": -1}, {"total": "70"}, {"image": 1}):
+        assert world.refused("workload_progress", gwid=f"{one.id}-1", message="x", pull=pull | wrong).path == "pull"

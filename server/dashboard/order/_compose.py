@@ -113,7 +113,7 @@ class ComposeForm(OrderForm):
         services = self.project.services.values() if self.project else ()
         networks = {network for service in services for network in service.shared_networks}
         if networks and not self.requirements.nodes:
-            neighbours = list_neighbours(drafts.CustomerReservations(self._calls, tid).entries, "")
+            neighbours = list_neighbours(drafts.CustomerReservations(self._calls, tid).list_connected(), "")
             if node_id := find_meeting_node(self._calls, networks, neighbours, self.requirements):
                 self.requirements.nodes = [node_id]
 

@@ -7,7 +7,7 @@ import pytest
 from support.revisions import LATE
 
 from workloadmanager.client.agent._types import NodeMessage, facts_of
-from workloadmanager.errors import InputError, printable
+from workloadmanager.errors import printable
 from workloadmanager.rules import options_in
 from workloadmanager.signing import sign_result
 
@@ -169,11 +169,3 @@ def test_up_waits_for_a_late_service_only_at_a_terminal_or_within_its_timeout(
         use_terminal()
     finished = shop.up(f"--timeout {timeout}", status=status)
     assert "web may be migrating" in finished.out + finished.err
-
-
-@pytest.mark.parametrize("wrong", [{"done": 9, "total": 0}, {"done": 71}, {"done": -1}, {"total": "70"}, {"image": 1}])
-def test_an_impossible_pull_is_refused(shop, wrong):
-    shop.up("--timeout 0", 1)
-    gwid = shop.manager.workloads_list(node_id=NODE.node_id, cursor=2).workloads[-1].workload_id
-    with pytest.raises(InputError, match="pull: must have an image"):
-        shop.manager.workload_progress(gwid=gwid, message="x", pull={"image": "a", "done": 1, "total": 70} | wrong)

@@ -27,6 +27,7 @@ MAY = """
 reservation_register            yes yes -   -   yes -   -   -
 reservation_list                yes yes yes yes yes yes yes -
 reservations_attention          yes yes yes yes yes yes yes -
+networks_taken                  yes yes yes yes yes yes yes -
 clock_confirm                   yes -   -   -   -   -   -   -
 recovery_get                    yes -   -   -   -   -   -   -
 recovery_report                 yes yes yes -   -   -   -   -
@@ -200,6 +201,7 @@ def arguments_of(name, world):
         "reservation_register": {"reservation": {"customer_tid": world.alice.tid, "data_reservation": world.order()}},
         "reservation_get": {"reservation_id": one.id, "history": True},
         "reservation_revisions": {"reservation_id": one.id, "current": True},
+        "networks_taken": {"customer_tid": world.alice.tid},
         "reservation_keys": {"reservation_id": one.id},
         "reservation_delete": {"reservation_id": one.id},
         "sign_customer": signed("customer", world.alice),
