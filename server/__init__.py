@@ -3,22 +3,29 @@
 Serving needs the extra ``server``; its options and its configuration file do not.
 """
 
-from ..common.address import DEFAULT_PORT, Address, parse_address
-from ..common.configuration import ADDRESS, FORMATS, LEVELS, Configuration
-from ._access import read_role
-from ._configuration import (
-    CheckedConfiguration,
-    SecretsFile,
-    check,
-    new_secret,
-    read_configuration,
-    read_secrets,
-    require_role,
-)
-from ._configuration import send_test_message as send_test_message  # for the command line alone
-from ._logs import JsonLines, TextLines, logging_to
-from ._options import Gedis, Http, Limits, read_options
-from ._service import ReadyService, notify, serve
+from typing import TYPE_CHECKING
+
+from ..common.lazy_names import import_on_use
+
+if TYPE_CHECKING:
+    from ..common.address import DEFAULT_PORT, Address, parse_address
+    from ..common.configuration import ADDRESS, FORMATS, LEVELS, Configuration
+    from ._access import read_role
+    from ._configuration import (
+        CheckedConfiguration,
+        SecretsFile,
+        check,
+        new_secret,
+        read_configuration,
+        read_secrets,
+        require_role,
+    )
+    from ._configuration import send_test_message as send_test_message  # for the command line alone
+    from ._logs import JsonLines, TextLines, logging_to
+    from ._options import Gedis, Http, Limits, read_options
+    from ._service import ReadyService, notify, serve
+else:
+    __getattr__, __dir__ = import_on_use(__name__)
 
 __all__ = [
     "ADDRESS",

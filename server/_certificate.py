@@ -3,13 +3,12 @@
 import contextlib
 import logging
 import os
-import re
 import ssl
 import stat
-from datetime import datetime
 from functools import cache
 from pathlib import Path
 
+from ..common.certificates import read_validity
 from ..common.private_files import is_open_to_others
 from ..common.words import brief
 from ..errors import InputError
@@ -17,9 +16,6 @@ from ..host import CheckState, certificate_check
 from ._options import Gedis
 
 logger = logging.getLogger(__name__)
-
-_PEM = re.compile(r"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----", re.DOTALL)
-_VALIDITY = re.compile(rb"0.(?:\x17\r\d{12}|\x18\x0f\d{14})Z(?:\x17\r|\x18\x0f)(\d{12,14})Z", re.DOTALL)
 
 
 class Certificate:
@@ -83,7 +79,8 @@ def _load_certificate(certificate: Path, key: Path | None = None) -> tuple[ssl.S
         context.load_cert_chain(certificate, key, password=lambda: b"")
         if _is_exposed(key.stat()):
             _warn_once(f"other users can read the TLS key: chmod 600 {key}")
-        return context, _expiry_of(certificate.read_text(encoding="ascii", errors="replace"))
+        validity = read_validity(certificate.read_text(encoding="ascii", errors="replace"))
+        return context, int(validity[1].timestamp()) if validity else 0
     except (OSError, ValueError) as error:
         files = f"the certificate {brief(str(certificate))} with the key {brief(str(key))}"
         message = f"cannot load {files}: both must be PEM files that match, and the key must have no passphrase"
@@ -94,20 +91,6 @@ def _is_exposed(key: os.stat_result) -> bool:
     """Return whether a key is open to other users. Root can hand one to a service through a group."""
     is_for_a_service = key.st_uid == 0 and stat.S_IMODE(key.st_mode) == 0o640
     return is_open_to_others(key) and not is_for_a_service
-
-
-def _expiry_of(pem: str) -> int:
-    """Return the expiry (``notAfter``) of the first certificate, in Unix time; 0 if it is not found.
-
-    The module ``ssl`` does not expose this for a server's own certificate. So this searches the DER for the validity:
-    a sequence of two times, each a UTCTime or a GeneralizedTime.
-    """
-    first = _PEM.search(pem)
-    found = first and _VALIDITY.search(ssl.PEM_cert_to_DER_cert(first[0]))
-    if not found:
-        return 0
-    until = f"20{found[1].decode()}"[-14:]  # of the form 20261222120000
-    return int(datetime.strptime(f"{until}+0000", "%Y%m%d%H%M%S%z").timestamp())
 
 
 @cache  # `check` and the server both warn; the expiry warning repeats daily, as it counts the days

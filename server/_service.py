@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from functools import partial
+from itertools import count
 
 from ..bcdb import without_password
 from ..common.address import parse_address, parse_http_address
@@ -36,6 +37,7 @@ _COLLECTION_THRESHOLD = 50_000
 _M_ARENA_MAX = -8  # the parameter of mallopt(3)
 _MAX_ARENAS = 2
 """The heaps of glibc. By default, each actor's thread gets its own, which stays as large as its largest request."""
+_TRIM_INTERVAL = 15  # seconds
 _CATCH_UP_TIMEOUT = 60  # seconds that the service waits for its dashboard before it is ready; systemd allows 90
 
 
@@ -108,7 +110,10 @@ def serve(checked: CheckedConfiguration, announce: Callable[[ReadyService], None
         announce(ready)
         notify("READY=1", f"STATUS=serves {ready.store}")
         arrived = None
+        seconds = count()
         while arrived is None and manager.running and manager.addresses:
+            if next(seconds) % _TRIM_INTERVAL == 0:
+                _trim_heap()
             with suppress(queue.Empty):
                 arrived = requests.get(timeout=1)
         notify("STOPPING=1")
@@ -186,3 +191,9 @@ def _tune(stack: ExitStack) -> None:
     gc.set_threshold(_COLLECTION_THRESHOLD)
     with suppress(AttributeError):  # other C libraries lack it
         ctypes.CDLL(None).mallopt(_M_ARENA_MAX, _MAX_ARENAS)
+
+
+def _trim_heap() -> None:
+    """Give the system the pages that answered requests have freed. glibc keeps all that are not at a heap's end."""
+    with suppress(AttributeError):  # other C libraries lack it
+        ctypes.CDLL(None).malloc_trim(0)

@@ -6,6 +6,7 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
+from ...common.certificates import read_validity
 from ._caddy import read_setup
 from ._caddy_log import CaddyLog
 from ._caddyfile import hosts_in
@@ -41,11 +42,9 @@ def find_near_end(folder: Path, name: str) -> datetime | None:
 
 def _list_lives(home: Path, name: str) -> Iterator[tuple[datetime, timedelta]]:
     """Yield the end and the length of life of a name's certificate from each authority."""
-    from cryptography import x509  # slow to load
-
     stem = name.replace("*", "wildcard_")
     for file in home.glob(f"certificates/*/{stem}/{stem}.crt"):
         with suppress(OSError, ValueError):  # Caddy is replacing it
-            certificate = x509.load_pem_x509_certificate(file.read_bytes())
-            end = certificate.not_valid_after_utc
-            yield end, end - certificate.not_valid_before_utc
+            if validity := read_validity(file.read_text("ascii")):
+                start, end = validity
+                yield end, end - start

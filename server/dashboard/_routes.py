@@ -28,21 +28,16 @@ from ...common.words import brief, date, span
 from ...engine import Role
 from ...errors import InputError, Internal, NotFound, WorkloadManagerError
 from ...rules.status._states import RunState
+from . import backups, change, order
 from .app._actions import delete_page, retry_page, returned_page
 from .app._list import apps_page
 from .app._page import app_page
 from .app._renew import renew_page
 from .app._sign import extend_page, remind_page, sign_page
 from .app._suspend import resume_page, suspend_page
-from .backups._page import backups_page
-from .backups._setup import setup_page
 from .balances._customer import transfer_page
 from .balances._farmer import deposit_page, prepaid_page
 from .balances._statement import balances_page, statement_page
-from .change._compose import compose_page
-from .change._devices import device_page
-from .change._page import change_page, rollback_page
-from .change._services import services_page, without_logs_page
 from .farm._accept import accept_page, refuse_page, unaccept_page
 from .farm._form import edit_page
 from .farm._machines import approve_page, pause_page, remove_page, retire_page
@@ -57,8 +52,6 @@ from .grid._now import now_page
 from .grid._people import people_page, person_page
 from .grid._reservation_list import reservations_page
 from .grid._search import find
-from .order._page import order_page
-from .order._secrets import after_login
 from .page._menu import menu_of, plain_menu
 from .page._node_state import NodeCondition
 from .page._site import Dashboard, Download, PageData, PageRequest, Redirect, path_of
@@ -98,7 +91,7 @@ _STATUS = {"input": 400, "permission": 403, "not_found": 404, "conflict": 409}
 
 
 def dashboard_routes(site: Dashboard) -> list[BaseRoute]:
-    """Return the routes of all pages and static files."""
+    """Return the routes of all pages and static files. Those that order or change an app are loaded at their use."""
     pages = _Pages(site)
     return [
         pages.route("/", "front", FrontPage(site).data),
@@ -109,14 +102,18 @@ def dashboard_routes(site: Dashboard) -> list[BaseRoute]:
         pages.route("/reservations/{id}/sign", "sign", sign_page),
         pages.route("/reservations/{id}/extend", "extend", extend_page),
         pages.route("/reservations/{id}/renew", "renew", renew_page),
-        pages.route("/reservations/{id}/change", "change", change_page, post=True),
-        pages.route("/reservations/{id}/compose", "change_compose", compose_page, post=True),
-        pages.route("/reservations/{id}/services", "change_review", services_page, post=True),
-        pages.route("/reservations/{id}/without-logs", "change_review", without_logs_page, post=True),
-        pages.route("/reservations/{id}/rollback", "rollback", rollback_page, post=True),
-        pages.route("/reservations/{id}/device", "device", device_page, post=True),
-        pages.route("/reservations/{id}/backups", "backups", backups_page, post=True),
-        pages.route("/reservations/{id}/backups/setup", "backups_setup", setup_page, post=True),
+        pages.route("/reservations/{id}/change", "change", lambda page: change.change_page(page), post=True),
+        pages.route("/reservations/{id}/compose", "change_compose", lambda page: change.compose_page(page), post=True),
+        pages.route("/reservations/{id}/services", "change_review", lambda page: change.services_page(page), post=True),
+        pages.route(
+            "/reservations/{id}/without-logs", "change_review", lambda page: change.without_logs_page(page), post=True
+        ),
+        pages.route("/reservations/{id}/rollback", "rollback", lambda page: change.rollback_page(page), post=True),
+        pages.route("/reservations/{id}/device", "device", lambda page: change.device_page(page), post=True),
+        pages.route("/reservations/{id}/backups", "backups", lambda page: backups.backups_page(page), post=True),
+        pages.route(
+            "/reservations/{id}/backups/setup", "backups_setup", lambda page: backups.setup_page(page), post=True
+        ),
         pages.route("/reservations/{id}/delete", "action", delete_page, post=True),
         pages.route("/reservations/{id}/suspend", "suspension", suspend_page, post=True),
         pages.route("/reservations/{id}/resume", "suspension", resume_page, post=True),
@@ -132,7 +129,7 @@ def dashboard_routes(site: Dashboard) -> list[BaseRoute]:
         pages.route("/people", "people", people_page),
         pages.route("/people/invite", "invite", invite_page, post=True),
         pages.route("/people/{id}", "person", person_page),
-        pages.route("/order", "order", order_page, post=True),
+        pages.route("/order", "order", lambda page: order.order_page(page), post=True),
         pages.route("/health-checks", "health", health_page),
         pages.route("/account", "account", lambda _page: {}),
         pages.route("/notifications", "notify", notify_page, post=True),
@@ -247,7 +244,7 @@ class _Pages:
             return _to_login(request)
         if page.caller.role is Role.stranger and template != "front":
             if form and template == "order" and "hx-request" not in request.headers:
-                typed = after_login(form, self._site.form_key)
+                typed = order.after_login(form, self._site.form_key)
                 return self._login_page("/order", "You were logged out. Log in to go on with your order.", typed)
             return _to_login(request)
         if seen := request.headers.get("page-seen"):  # an open page asks whether it has to reload

@@ -18,7 +18,7 @@ from ....rules.reservation._suspensions import (
     name_suspender,
 )
 from ....rules.status._states import RunState
-from ..change._devices import devices_of, takes_devices
+from ..change._device_list import devices_of, takes_devices
 from ..page._history import lines_of, merged_lines, read_history
 from ..page._labels import title_of
 from ..page._money import costs_nothing, once_accepted, without_proposal

@@ -3,69 +3,18 @@
 The browser generates a device's private key, and never sends it.
 """
 
-from typing import NamedTuple
-from urllib.parse import quote
-
 from .... import drafts
-from ....drafts.placement._network import entrance_of
 from ....engine import sees_secrets
-from ....engine.transactions._revisions import revisions_of
 from ....errors import Conflict, NotFound, PermissionDenied, WorkloadManagerError
-from ....models.documents import Data
-from ....rules import MAX_DEVICE_NAME, NextAction, ReservationState
-from ....schema import to_dict
+from ....rules import MAX_DEVICE_NAME, NextAction
 from ..page._draft_manager import calls_of
 from ..page._hints import sentence_of
 from ..page._site import PageData, PageRequest
-from ._diff import device_names
+from ._device_list import device_path, devices_of, list_versions
 from ._page import about, changeable, may_change
 from ._review import own_review
 
 _MAX_INTERFACE_LENGTH = 15  # wg-quick names the interface after the file
-
-
-class ListedDevice(NamedTuple):
-    """A row in the dashboard's list of the devices (WireGuard peers) that can reach an app."""
-
-    name: str
-    added: int
-    address: str
-    public_key: str
-    path: str  # of its page
-    waits: bool  # whether the revision that adds it waits for signatures
-
-
-def devices_of(page: PageRequest, case: ReservationState) -> list[ListedDevice]:
-    """Return the devices of an app, including those of a pending revision. Only its parties get any."""
-    if not sees_secrets(page.caller, case):
-        return []
-    found = dict[str, ListedDevice]()
-    versions = dict(_versions(case))
-    with page.site.context.store.read() as reader:  # a call would decode the reservation again
-        texts = {revision.number: revision.json for revision in revisions_of(reader, case, list(versions))}
-    for number, text in texts.items():
-        devices = drafts.devices_in(versions[number], text)
-        for each, name in zip(devices, device_names(devices), strict=True):
-            fields = name, each.added or case.reservation.epoch, each.address, each.public_key
-            found.setdefault(
-                each.public_key, ListedDevice(*fields, _path(case, each.public_key), number != case.revision)
-            )
-    return list(found.values())
-
-
-def takes_devices(page: PageRequest, case: ReservationState) -> bool:
-    """Return whether a new device could reach a network of an app."""
-    node_of = calls_of(page).directory.get_node
-    return any(entrance_of(to_dict(network), node_of)[0] for network in case.reservation.data_reservation.networks)
-
-
-def _versions(case: ReservationState) -> list[tuple[int, Data]]:
-    waiting = [(case.proposal.number, case.proposal.data)] if case.proposal and case.state is NextAction.deploy else []
-    return [(case.revision, case.reservation.data_reservation), *waiting]
-
-
-def _path(case: ReservationState, public_key: str) -> str:
-    return f"/reservations/{case.reservation.id}/device?key={quote(public_key, safe='')}"
 
 
 def device_page(page: PageRequest) -> PageData:
@@ -84,7 +33,7 @@ def device_page(page: PageRequest) -> PageData:
     try:
         if typed.pop("do") == "review" and not obstacle:
             plan = planner.plan_new_device(typed["name"], typed["public_key"])
-            after = _path(page.case, typed["public_key"])
+            after = device_path(page.case, typed["public_key"])
             return own_review(page, plan, "Add a device to", [*typed.items()], after=after)
     except WorkloadManagerError as error:
         errors["name" if error.path == "name" else "all"] = sentence_of(error.problems[0])
@@ -109,7 +58,7 @@ def _one_device(page: PageRequest, public_key: str) -> PageData:
         **about(page),
         "template": "device_file",
         "device": device,
-        "file": drafts.configuration_of(_versions(case)[device.waits][1], public_key, node_of),
+        "file": drafts.configuration_of(list_versions(case)[device.waits][1], public_key, node_of),
         "file_name": f"{(case.terms.name or f'app-{case.reservation.id}')[:_MAX_INTERFACE_LENGTH]}.conf",
         "may_change": may_change(page) and case.state is NextAction.deploy,
     }

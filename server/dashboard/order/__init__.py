@@ -5,4 +5,14 @@ that can run the order, and `_review` shows what the customer signs. `_again` fi
 `_suggestions` fills in the web address, `_postgres` adds a database, and `_variables` has the fields of a pasted file.
 """
 
-__all__: list[str] = []
+from typing import TYPE_CHECKING
+
+from ....common.lazy_names import import_on_use
+
+if TYPE_CHECKING:
+    from ._page import order_page
+    from ._secrets import after_login
+else:
+    __getattr__, __dir__ = import_on_use(__name__)
+
+__all__ = ["after_login", "order_page"]
