@@ -197,19 +197,6 @@ in_child(lambda: print(package.workloadmanager.start().reservation_list().reserv
 
 
 def test_the_eleven_calls_load_at_most_34_000_lines(repository):
-    code = """
-import sys
-sys.path.append(sys.argv[1])
-from pathlib import Path
-from support.world import World
-with World({"packages": ()}) as world:
-    world.report(f"{world.bring('deploy').id}-1", world.north)
-    world.manager.workload_get("1-1")
-    world.bring("deleted")
-    world.manager.reservation_list()
-files = {vars(module).get("__file__") for name, module in sys.modules.items() if name.startswith("workloadmanager")}
-print(sum(Path(file).read_bytes().count(b"\\n") for file in files if file))
-"""
-    done = run(code, str(repository / "tests"))
+    done = run("import sys; sys.path.append(sys.argv[1]); import support.eleven_calls", str(repository / "tests"))
     assert done.stderr == ""
     assert int(done.stdout) <= 34_000
