@@ -3,35 +3,35 @@
 import inspect
 from collections.abc import Callable
 from functools import cached_property
-from types import MethodType
 from typing import Any
 
-from ._calls import NAMES
+from ._calls import CALLS, NAMES
 
 
-class ClientMethod:
-    """A client's method for one API call. Only a look at its help or its signature loads the server's actors."""
+def make_method(name: str) -> Callable[..., object]:
+    """Return the method for a call or its alias, with the help and the signature of its actor."""
+
+    def method(self: Any, /, *positional: object, **named: object) -> object:  # noqa: ANN401 - a `Client`
+        return self.call(name, *positional, **named)
+
+    method.__name__ = method.__qualname__ = name
+    method.__doc__ = CALLS[NAMES[name]].help
+    method.__wrapped__ = _LazySignature(name)  # type: ignore[attr-defined]  # where `inspect.signature` looks next
+    return method
+
+
+class _LazySignature:
+    """The signature of an API call's method. It is read from the actor, which is loaded when somebody asks."""
 
     def __init__(self, name: str) -> None:
-        self.__name__ = self.__qualname__ = name
+        self._name = name
 
-    def __get__(self, client: object, _owner: type | None = None) -> Callable[..., object]:
-        return self if client is None else MethodType(self, client)
-
-    def __call__(self, client: Any, /, *positional: object, **named: object) -> object:  # noqa: ANN401 - a `Client`
-        return client.call(self.__name__, *positional, **named)
-
-    @property
-    def __doc__(self) -> str | None:  # type: ignore[override]  # of each method, and not of this class
-        return self._described.__doc__
-
-    @property
-    def __signature__(self) -> inspect.Signature:
-        return inspect.signature(self._described)
+    def __call__(self) -> None:
+        """Only a callable can have a signature."""
 
     @cached_property
-    def _described(self) -> Callable[..., object]:
+    def __signature__(self) -> inspect.Signature:
         from ..engine.runtime._methods import call_method  # slow to load
         from ..host.own_calls import ALL_CALLS
 
-        return call_method(self.__name__, ALL_CALLS[NAMES[self.__name__]])
+        return inspect.signature(call_method(self._name, ALL_CALLS[NAMES[self._name]]))

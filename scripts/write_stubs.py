@@ -121,7 +121,7 @@ def render_calls(registry: Registry) -> Iterator[str]:
 
 
 def render_declarations() -> str:
-    """Return ``_calls.json``, with a line for each call. Clients do not need its help."""
+    """Return ``_calls.json``, with a line for each call. Its help is the whole docstring of its actor."""
 
     def strip(block: SchemaBlock | None) -> SchemaBlock | None:
         return block and SchemaBlock(block.text, 0)
@@ -129,7 +129,9 @@ def render_declarations() -> str:
     lines = []
     for call in CALLS:
         blocks = DocstringSchemas(strip(call.blocks.input), strip(call.blocks.output), None, "")
-        declaration = msgspec.json.encode(msgspec.structs.replace(call, help="", blocks=blocks)).decode()
+        declaration = msgspec.json.encode(
+            msgspec.structs.replace(call, help=inspect.getdoc(ALL_CALLS[call.name]), blocks=blocks)
+        ).decode()
         lines.append(f'"{call.name}": {declaration}')
     return "{\n" + ",\n".join(lines) + "\n}\n"
 

@@ -6,6 +6,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest.mock import create_autospec
 
 import pytest
 from nacl.signing import SigningKey
@@ -251,6 +252,13 @@ print(pydoc.plain(pydoc.render_doc(client.reservation_list)))
     assert (done.stdout.splitlines()[:1], done.stderr) == (["set()"], "")
     assert "reservation_list(" in done.stdout
     assert "Return the reservations that match all filters" in done.stdout
+
+
+def test_a_program_can_mock_a_client_with_the_signatures_of_its_calls():
+    mock = create_autospec(workloadmanager.client.Client, instance=True)
+    mock.reservation_get(reservation_id=1)
+    with pytest.raises(TypeError, match="no_such"):
+        mock.reservation_get(reservation_id=1, no_such=1)
 
 
 WRONG_OPTIONS = [
