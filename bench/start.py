@@ -43,7 +43,7 @@ def measure_start(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     first_call = f"import workloadmanager; workloadmanager.start(path={str(store)!r}).reservation_get(reservation_id=1)"
     yield without_budget("from a new process to its first answer", [_time_script(first_call) for _ in range(rounds)])
 
-    eleven_calls = f"import sys; sys.path.append({str(HERE.parent / 'tests')!r}); import support.eleven_calls"
+    eleven_calls = f"import sys; sys.path.append({str(HERE.parent / 'tests')!r}); import host.eleven_calls"
     loaded = int(_run_command(sys.executable, "-c", eleven_calls))
     yield within_budget("lines of the package that the eleven calls load", 34_000, [loaded], unit="{:,.0f}".format)
 
