@@ -43,8 +43,8 @@ def measure_start(folder: Path, rounds: int, stored: int) -> Iterator[Row]:
     first_call = f"import workloadmanager; workloadmanager.start(path={str(store)!r}).reservation_get(reservation_id=1)"
     yield without_budget("from a new process to its first answer", [_time_script(first_call) for _ in range(rounds)])
 
-    eleven_calls = f"import sys; sys.path.append({str(HERE.parent / 'tests')!r}); import host.eleven_calls"
-    loaded = int(_run_command(sys.executable, "-c", eleven_calls))
+    tests = HERE.parent / "tests"
+    loaded = int(_run_command(sys.executable, "-P", str(tests / "host/eleven_calls.py"), str(tests)))
     yield within_budget("lines of the package that the eleven calls load", 34_000, [loaded], unit="{:,.0f}".format)
 
     def time_command(*arguments: str) -> float:

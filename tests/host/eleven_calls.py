@@ -1,8 +1,12 @@
-"""A program that makes the eleven calls, and prints how many lines of the package that has loaded."""
+"""A program that makes the eleven calls, and prints how many lines of the package that has loaded.
+
+Its argument is the folder of the tests.
+"""
 
 import sys
 from pathlib import Path
 
+sys.path.append(sys.argv[1])
 from support.world import World
 
 with World({"packages": ()}) as world:

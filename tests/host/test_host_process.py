@@ -197,6 +197,6 @@ in_child(lambda: print(package.workloadmanager.start().reservation_list().reserv
 
 
 def test_the_eleven_calls_load_at_most_34_000_lines(repository):
-    done = run("import sys; sys.path.append(sys.argv[1]); import host.eleven_calls", str(repository / "tests"))
+    done = run((repository / "tests/host/eleven_calls.py").read_text("utf-8"), str(repository / "tests"))
     assert done.stderr == ""
     assert int(done.stdout) <= 34_000
