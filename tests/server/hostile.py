@@ -110,6 +110,18 @@ def _facts(line):
     assert facts["message"], facts
     assert (facts["level"], facts["kind"]) == (40, facts["cat"])
     assert facts["cat"] in KINDS, facts
-    known = {"message", "level", "context", "cat", "kind", "path", "call", "errors", "next_step", "advice"}
+    known = {
+        "message",
+        "level",
+        "context",
+        "cat",
+        "kind",
+        "path",
+        "call",
+        "errors",
+        "next_step",
+        "advice",
+        "message_code",
+    }
     assert set(facts) <= known, facts
     return facts
