@@ -72,9 +72,7 @@ class ProgressTracker:
         self._now = 0.0
         self._began: dict[tuple[str, str], float] = {}
         self._ended: dict[tuple[str, str], float] = {}
-        self._reported: dict[
-            tuple[str, str], tuple[ProgressLine, float]
-        ] = {}  # the last text of each line, and its time
+        self._reported: dict[tuple[str, str], tuple[ProgressLine, float]] = {}  # each last line, with its time
         self._reported_retries: list[str] = []
         self._unsaved = ""  # the warning that an update has no snapshot
         self._unsaved_revision = 0  # the last one that was seen to lack it

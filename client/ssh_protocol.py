@@ -282,7 +282,7 @@ def read_revision(banner: str) -> int:
     return int(number) if number.isdecimal() else 1
 
 
-def error_of(kind: str, message: str, revision: int = REVISION) -> WorkloadManagerError:
+def error_of(kind: str, message: str, revision: int) -> WorkloadManagerError:
     """Return the exception for the error that a node with some `REVISION` has sent."""
     if kind == InputError.kind and revision < REVISION:
         message += "; its node has an older version, which its farmer may have to upgrade for this"
